@@ -77,7 +77,6 @@ export class LiveAgent {
       onUnknownTasks: () => undefined,
       onConnection: (connected) => (connected ? this.begun++ : this.ended++),
       onRefusal: (error) => (this.lastRefusal = error),
-      nowMs: () => options.nowMs(),
       fraction: () => 0.5,
       log,
     });

@@ -62,7 +62,6 @@ export class TestAgent {
       onDirectives: ({ role }) => (this.role = role),
       onUnknownTasks: (taskIds) => this.unknown.push(...taskIds),
       onConnection: () => undefined,
-      nowMs: () => Date.now(),
       fraction: () => 0.5,
       log: (_level, message, fields) => {
         this.logged.push(`${message} ${JSON.stringify(fields)}`);

@@ -395,7 +395,7 @@ export class NodeAgent {
     // more.
     const announced = this.#gateway.announceShutdown();
     const unmounted = stopPlainUsersOf(this.#leases.leavingVolumes, runtime, log);
-    await member
+    await member?.connection
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await unmounted;
@@ -415,7 +415,7 @@ export class NodeAgent {
       {
         leases: this.#leases,
         hasLeader: () => this.#cluster.session?.connected === true,
-        setLeaving: (isLeaving) => member.setLeaving(isLeaving),
+        setLeaving: (isLeaving) => member.connection?.setLeaving(isLeaving),
         stopPlainUsersOf: async (volumes) =>
           (await stopPlainUsersOf(volumes, runtime, log)).map(({ config }) => config.name),
         sleep,

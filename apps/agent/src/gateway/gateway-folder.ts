@@ -2,11 +2,11 @@
  * HAProxy's working directory, which is also its workers' chroot. It is in the node's run directory, so private keys
  * never reach a disk. Like HAProxy itself, its content lasts at most until the machine restarts.
  */
-import { isMissing, replaceWhole } from '#libs/files';
+import { readIfPresent, replaceWhole } from '#libs/files';
 import { filesOf, type DesiredState } from '#libs/gateway';
 import { defaultCertificateId, type CertificateItem } from '#libs/model';
 import type { GatewayPort } from '#libs/network';
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { GatewayAssignment } from './assignment.js';
 
@@ -93,12 +93,7 @@ export class GatewayFolder {
 
   /** Undefined if there is no such file. */
   read(file: string): string | undefined {
-    try {
-      return readFileSync(this.pathOf(file), 'utf8');
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    return readIfPresent(this.pathOf(file));
   }
 
   #readJson<Value>(file: string): Value | undefined {

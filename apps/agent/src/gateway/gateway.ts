@@ -34,6 +34,7 @@ import { RequestMonitor } from './request-monitor.js';
 import { type HungHelpers } from '../node/hung-helpers.js';
 import { PublishedAddress } from './published-address.js';
 import { judgeVisitor } from './site-login.js';
+import { isDeepStrictEqual } from 'node:util';
 
 const saveDelayMs = 1_000;
 const connectMsMax = 1_000;
@@ -171,8 +172,8 @@ export class Gateway {
     this.#unwatch = network.watchWithdrawn((taskIds) => {
       const before = this.#withdrawn;
       this.#withdrawn = new Set(taskIds);
-      const isSame = taskIds.size === before.size && [...taskIds].every((taskId) => before.has(taskId));
-      if (!isSame && this.#isOn) this.#reconciler.kick('unreachable tasks');
+      if (!isDeepStrictEqual(this.#withdrawn, before) && this.#isOn)
+        this.#reconciler.kick('unreachable tasks');
     });
     this.#take(folder.savedAssignment());
     this.#reconciler.start(this.#assignment);

@@ -14,11 +14,12 @@ import { connect } from 'node:tls';
 import type { GatewayAssignment } from './assignment.js';
 import { configurationOf } from './configuration.js';
 import { GatewayFolder, type Configuration } from './gateway-folder.js';
-import { Haproxy, RefusedConfiguration, until } from './haproxy.js';
+import { Haproxy, RefusedConfiguration } from './haproxy.js';
 import { HaproxyUpdater } from './haproxy-updater.js';
 import { Quarantine } from './quarantine.js';
 import { RetriedServers } from './retried-servers.js';
 import { endpointsOf, webId } from './testing/example-items.js';
+import { until } from '../node/until.js';
 
 function certificateOf(id: string, subject: string, names: string[]): CertificateItem {
   const options = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /CN=${subject}`;

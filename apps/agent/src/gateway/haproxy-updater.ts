@@ -8,9 +8,10 @@ import { describeError } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { firstRefusal, planCommands, withServersOf, type Plan } from './commands.js';
 import type { Configuration, GatewayFolder } from './gateway-folder.js';
-import { RefusedConfiguration, until, type Haproxy } from './haproxy.js';
+import { RefusedConfiguration, type Haproxy } from './haproxy.js';
 import { limitOldWorkers } from './old-workers.js';
 import { readRequests } from './requests-in-flight.js';
+import { until } from '../node/until.js';
 
 /** Above this number, the commands would take longer than a reload. */
 const commandsMax = 2_000;

@@ -7,11 +7,12 @@ import { gatewayFiles } from '#libs/gateway';
 import { EnxameError } from '#libs/model';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { GatewayFolder } from './gateway-folder.js';
+import { readProcess, signal } from '../node/processes.js';
+import { until } from '../node/until.js';
 
 export const haproxyLogFile = 'haproxy.log';
 const masterSocket = 'master.sock';
@@ -19,7 +20,6 @@ const pidFile = 'master.pid';
 /** The time that HAProxy gets to load its configuration. It allows for 10,000 routes on a slow machine. */
 const loadMsMax = 120_000;
 const exitMsMax = 1_000;
-const pollMs = 10;
 const exitPollMs = 50;
 /** The longest line of commands, because HAProxy reads each line into one buffer. */
 const lineBytesMax = 12_000;
@@ -261,16 +261,6 @@ function failureOf(output: string): Error {
   return new EnxameError('unavailable', `HAProxy did not start: ${words}`);
 }
 
-/** Polls until `isDone` returns true. Returns false on timeout. */
-export async function until(waitMs: number, isDone: () => Promise<boolean>): Promise<boolean> {
-  const untilMs = performance.now() + waitMs;
-  while (!(await isDone())) {
-    if (performance.now() > untilMs) return false;
-    await sleep(pollMs);
-  }
-  return true;
-}
-
 export function residentBytes(pid: number): number {
   return Number(/^RssAnon:\s+(\d+)/m.exec(readProcess(pid, 'status'))?.[1] ?? 0) * 1024;
 }
@@ -281,21 +271,4 @@ function isAlive(pid: number): boolean {
 
 function childrenOf(pid: number): number[] {
   return readProcess(pid, `task/${pid}/children`).split(' ').filter(Boolean).map(Number);
-}
-
-/** Empty if the process is gone. */
-function readProcess(pid: number, file: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, 'latin1');
-  } catch {
-    return '';
-  }
-}
-
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
 }

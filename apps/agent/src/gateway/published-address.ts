@@ -2,7 +2,7 @@
 import type { Log } from '#libs/log';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GatewayAssignment } from './assignment.js';
-import { until } from './haproxy.js';
+import { until } from '../node/until.js';
 
 /** Allows for an election and a slow provider. Without a quorum or another gateway, the address is never withdrawn. */
 const withdrawalMsMax = 45_000;

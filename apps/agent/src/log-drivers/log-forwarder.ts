@@ -15,10 +15,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConnectionOptions } from 'node:tls';
 import { logAttributes, logDestination } from '../engine/containers/request/log-attributes.js';
-import { connectionTo, type LogConnection } from './connection.js';
+import { connectionTo } from './connection.js';
 import type { DatagramRelay } from './datagram-relay.js';
 import { encoderOf } from './encoder.js';
-import { messagesOf, tagOf, type LogSource } from './log-message.js';
+import { messagesOf, tagOf, type LogMessage, type LogSource } from './log-message.js';
 import { openPluginLog } from './plugin.js';
 import { LogPositions } from './log-positions.js';
 
@@ -73,13 +73,7 @@ export class LogForwarder {
   /** Resolves when an exited container's lines have been sent, or after a timeout. */
   async sent(id: ContainerId): Promise<void> {
     const done = this.#running.get(id)?.done;
-    if (done === undefined) return;
-    const timer = new AbortController();
-    await Promise.race([
-      done,
-      sleep(lastLinesWaitMs, undefined, { signal: timer.signal }).catch(() => undefined),
-    ]);
-    timer.abort();
+    if (done !== undefined) await Promise.race([done, sleep(lastLinesWaitMs, undefined, { ref: false })]);
   }
 
   #follow(id: ContainerId): void {
@@ -132,12 +126,12 @@ export class LogForwarder {
       const backoff = new Backoff({ ...retryMs, fraction: Math.random });
       while (!signal.aborted) {
         try {
-          await this.#sendLines(config.id, {
-            encode,
-            connection,
-            signal,
-            onSent: () => backoff.reset(),
-          });
+          for await (const { messages, time } of this.#unsent(config.id, signal)) {
+            const encoded = messages.flatMap(encode);
+            if (encoded.length > 0) await connection.send(encoded);
+            this.#positions.set(config.id, time);
+            backoff.reset();
+          }
           return;
         } catch (error) {
           if (signal.aborted) return;
@@ -156,28 +150,18 @@ export class LogForwarder {
     }
   }
 
-  async #sendLines(
+  /** Follows the log from the last line that was sent. `time` is that of a batch's last line. */
+  async *#unsent(
     id: ContainerId,
-    way: {
-      encode: ReturnType<typeof encoderOf>;
-      connection: LogConnection;
-      signal: AbortSignal;
-      onSent(): void;
-    },
-  ): Promise<void> {
-    const { encode, connection, signal, onSent } = way;
+    signal: AbortSignal,
+  ): AsyncGenerator<{ messages: LogMessage[]; time: string }> {
     const last = this.#positions.get(id);
     const query = { follow: true, stdout: true, stderr: true, signal };
     const messageOf = messagesOf(id);
     for await (const lines of this.#options.runtime.logs(id, query)) {
       // Times always have nine decimals, so they can be compared as strings.
-      const unsent = lines.map(messageOf).filter(({ time }) => last === undefined || time > last);
-      const newest = unsent.at(-1);
-      if (newest === undefined) continue;
-      const messages = unsent.flatMap(encode);
-      if (messages.length > 0) await connection.send(messages);
-      this.#positions.set(id, newest.time);
-      onSent();
+      const messages = lines.map(messageOf).filter(({ time }) => last === undefined || time > last);
+      if (messages.length > 0) yield { messages, time: messages.at(-1)!.time };
     }
   }
 }

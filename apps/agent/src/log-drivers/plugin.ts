@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { logOptions } from '../engine/containers/request/log-attributes.js';
 import type { LogMessage } from './log-message.js';
+import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 
 const pipes = '/run/docker/logging';
 
@@ -68,37 +69,19 @@ function infoOf(config: ContainerConfig): object {
 /** Fields 1 to 5: source, time in nanoseconds, line, whether it is a piece of one, and which piece (last, id, ordinal). */
 export function pluginEntry({ stream, time, text, isPartial, piece }: LogMessage): Buffer {
   const seconds = BigInt(Math.floor(Date.parse(`${time.slice(0, 19)}Z`) / 1000));
-  const entry = Buffer.concat([
-    bytesField(1, Buffer.from(stream)),
-    Buffer.of((2 << 3) | 0),
-    varint(seconds * 1_000_000_000n + BigInt(time.slice(20, 29))),
-    bytesField(3, text),
-    ...(piece === undefined
-      ? []
-      : [Buffer.of((4 << 3) | 0, 1), bytesField(5, pieceFields(piece, !isPartial))]),
-  ]);
+  const writer = new BinaryWriter();
+  writer.tag(1, WireType.LengthDelimited).string(stream);
+  writer.tag(2, WireType.Varint).int64(seconds * 1_000_000_000n + BigInt(time.slice(20, 29)));
+  writer.tag(3, WireType.LengthDelimited).bytes(text);
+  if (piece !== undefined) {
+    writer.tag(4, WireType.Varint).bool(true);
+    writer.tag(5, WireType.LengthDelimited).fork();
+    writer.tag(1, WireType.Varint).bool(!isPartial);
+    writer.tag(2, WireType.LengthDelimited).string(piece.id);
+    writer.tag(3, WireType.Varint).int32(piece.ordinal).join();
+  }
+  const entry = writer.finish();
   const length = Buffer.alloc(4);
   length.writeUInt32BE(entry.length);
   return Buffer.concat([length, entry]);
-}
-
-function pieceFields({ id, ordinal }: NonNullable<LogMessage['piece']>, isLast: boolean): Buffer {
-  return Buffer.concat([
-    Buffer.of((1 << 3) | 0, Number(isLast)),
-    bytesField(2, Buffer.from(id)),
-    Buffer.of((3 << 3) | 0),
-    varint(BigInt(ordinal)),
-  ]);
-}
-
-function bytesField(number: number, bytes: Buffer): Buffer {
-  return Buffer.concat([Buffer.of((number << 3) | 2), varint(BigInt(bytes.length)), bytes]);
-}
-
-function varint(value: bigint): Buffer {
-  const bytes: number[] = [];
-  for (let rest = value; ; rest >>= 7n) {
-    if (rest < 0x80n) return Buffer.from([...bytes, Number(rest)]);
-    bytes.push(Number(rest & 0x7fn) | 0x80);
-  }
 }

@@ -5,9 +5,9 @@
  *   TASK_SLOT_INODE.log       a hard link to a log file that is complete
  *   TASK_SLOT_FIRST_LAST.gz   that file after compression, with the times of its first and last lines
  */
-import { isMissing } from '#libs/files';
+import { isMissing, readIfPresent } from '#libs/files';
 import type { LoggedService } from '#libs/model';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const serviceFile = 'service.json';
@@ -55,7 +55,7 @@ export function serviceFolders(root: string): string[] {
 }
 
 export function serviceIn(folder: string): LoggedService | undefined {
-  const text = unlessMissing(() => readFileSync(join(folder, serviceFile), 'utf8'));
+  const text = readIfPresent(join(folder, serviceFile));
   try {
     return JSON.parse(text ?? '') as LoggedService;
   } catch {

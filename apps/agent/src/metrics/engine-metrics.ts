@@ -2,7 +2,7 @@
 import type { Route } from '#libs/docker-api';
 import type { Machine } from '../engine/system/machine.js';
 import type { NodeCounts, NodeStatus } from '../node/node-status.js';
-import { emptyHistogram, observe, type HistogramState } from '#libs/model';
+import { emptyHistogram, observe } from '#libs/model';
 import type { RuntimeEvent } from '#libs/runtime';
 import { labelsText, type Exposition } from './exposition.js';
 
@@ -23,30 +23,31 @@ const timed: Readonly<Record<string, readonly [family: string, action: string]>>
 const eventStream = 'GET /events';
 
 export class EngineMetrics {
-  readonly #actions = new Map<string, { family: string; action: string; histogram: HistogramState }>();
+  /** By route. All series exist from the start, because a rate misses the first increase of one that appears later. */
+  readonly #actions = new Map(
+    Object.entries(timed).map(([route, [family, action]]) => [
+      route,
+      { family, action, histogram: emptyHistogram() },
+    ]),
+  );
   #events = 0;
   /** The number of open event streams. */
   #subscribers = 0;
   readonly #probes = { all: 0, failed: 0 };
   readonly #builds = { all: 0, failed: 0 };
 
-  constructor() {
-    // Create all series up front, because a rate misses the first increase of a series that appears later.
-    for (const [family, action] of Object.values(timed)) this.#actionOf(family, action);
-  }
-
   /** Wraps routes, to time and count them where dockerd does. */
   timing(routes: readonly Route[]): Route[] {
     return routes.map((route) => {
       if (`${route.method} ${route.path}` === eventStream) return this.#counted(route);
-      const [family, action] = timed[`${route.method} ${route.path}`] ?? [];
-      if (family === undefined || action === undefined) return route;
+      const action = this.#actions.get(`${route.method} ${route.path}`);
+      if (action === undefined) return route;
       return {
         ...route,
         handler: async (request, response) => {
           const startedAtMs = performance.now();
           await route.handler(request, response);
-          observe(this.#actionOf(family, action), (performance.now() - startedAtMs) / 1000);
+          observe(action.histogram, (performance.now() - startedAtMs) / 1000);
         },
       };
     });
@@ -118,14 +119,5 @@ export class EngineMetrics {
         out.addHistogram('engine_daemon_host_info_functions_seconds', { function: action }, histogram);
       else out.addHistogram(`engine_daemon_${family}_actions_seconds`, { action }, histogram);
     }
-  }
-
-  #actionOf(family: string, action: string): HistogramState {
-    const key = `${family} ${action}`;
-    const known = this.#actions.get(key);
-    if (known !== undefined) return known.histogram;
-    const histogram = emptyHistogram();
-    this.#actions.set(key, { family, action, histogram });
-    return histogram;
   }
 }

@@ -10,8 +10,9 @@ import { addContainer } from './container-metrics.js';
 import type { EngineMetrics } from './engine-metrics.js';
 import { Exposition, labelsText } from './exposition.js';
 import type { GatewayMetrics } from './gateway-metrics.js';
-import { addMachine } from './machine-metrics.js';
+import { addMachine, type MachineTexts } from './machine-metrics.js';
 import { addSwarm } from './swarm-metrics.js';
+import { readRunning } from '../node/read-running.js';
 
 export { EngineMetrics } from './engine-metrics.js';
 export { GatewayMetrics } from './gateway-metrics.js';
@@ -34,11 +35,8 @@ export interface MetricsSources {
   log: Log;
 }
 
-/** A batch of this many containers takes about a millisecond. Other requests are served between the batches. */
-const containersPerTurn = 10;
-
 export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
-  const { runtime, engine, status, counts, hostname, version, nowMs, log } = sources;
+  const { runtime, engine, status, counts, hostname, version, nowMs } = sources;
   const out = new Exposition();
   engine.add(out, { counts: counts(), status: status(), machine: readMachine(), version });
   for (const [part, count] of sources.faults())
@@ -53,26 +51,11 @@ export async function renderMetrics(sources: MetricsSources): Promise<Buffer> {
     'diskstats',
   ].map((name) => readFileSync(`/proc/${name}`, 'utf8'));
   addMachine(out, { stat, loadavg, meminfo, diskstats, filesystems }, nowMs());
-  let read = 0;
-  for (const state of runtime.list()) {
-    if (state.phase !== 'running') continue;
-    if (read++ % containersPerTurn === 0) await new Promise<void>((resolve) => setImmediate(resolve));
-    try {
-      addContainer(out, state, runtime.counters(state.config.id));
-    } catch (error) {
-      // The container exited while it was being read.
-      log('debug', "cannot read a container's metrics", { container: state.config.id, error });
-    }
-  }
+  await readRunning(sources, (state) => addContainer(out, state, runtime.counters(state.config.id)));
   return out.bytes();
 }
 
-async function filesystemOf(mountpoint: string): Promise<{
-  mountpoint: string;
-  sizeBytes: number;
-  freeBytes: number;
-  availableBytes: number;
-}> {
+async function filesystemOf(mountpoint: string): Promise<MachineTexts['filesystems'][number]> {
   const { bsize, blocks, bfree, bavail } = await statfs(mountpoint);
   return { mountpoint, sizeBytes: blocks * bsize, freeBytes: bfree * bsize, availableBytes: bavail * bsize };
 }

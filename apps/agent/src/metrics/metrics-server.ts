@@ -37,7 +37,8 @@ export class MetricsServer {
       response.writeHead(404, { 'content-type': 'text/plain' }).end('404 page not found\n');
       return;
     }
-    const bytes = await this.#render();
+    this.#rendering ??= this.#options.render().finally(() => (this.#rendering = undefined));
+    const bytes = await this.#rendering;
     response.writeHead(200, { 'content-type': contentType }).end(bytes);
   }
 
@@ -54,10 +55,5 @@ export class MetricsServer {
   stop(): void {
     this.#server.close();
     this.#server.closeAllConnections();
-  }
-
-  #render(): Promise<Buffer> {
-    this.#rendering ??= this.#options.render().finally(() => (this.#rendering = undefined));
-    return this.#rendering;
   }
 }

@@ -65,12 +65,11 @@ export class CertificateRenewer {
     this.#unlockKey = unlockKey;
     this.#onRenewed = onRenewed;
     this.#backoff = new Backoff({ ...renewalBackoff, fraction: options.fraction });
-    const { renewalLookIntervalMs: lookIntervalMs } = options;
     this.#renewal = new RenewalTimer({
       nowMs: () => options.nowMs(),
       fraction: () => options.fraction(),
       renew: () => void this.renewNow(),
-      ...(lookIntervalMs === undefined ? {} : { lookIntervalMs }),
+      lookIntervalMs: options.renewalLookIntervalMs,
     });
   }
 

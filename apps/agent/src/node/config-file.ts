@@ -1,6 +1,6 @@
 /** Reads and validates the node's configuration file. Errors name the field and the rule, never the value. */
 import { machineNode, settingsFile } from '#libs/configuration';
-import { EnxameError, type NodeConfig } from '#libs/model';
+import { invalidArgument, type NodeConfig } from '#libs/model';
 import { isIP, isIPv4 } from 'node:net';
 
 type Rule = [field: string, holds: (config: NodeConfig) => boolean, rule: string];
@@ -122,7 +122,7 @@ export function readNodeConfig(file?: string, warn?: (words: string) => void): N
   const { config, warnings } = machineNode({ file });
   const broken = rules.filter(([, holds]) => !holds(config)).map(([field, , rule]) => `${field} ${rule}`);
   if (broken.length > 0) {
-    throw new EnxameError('invalid-argument', `${file ?? settingsFile}: ${broken.join('; ')}`);
+    throw invalidArgument(`${file ?? settingsFile}: ${broken.join('; ')}`);
   }
   for (const words of warnings) warn?.(words);
   return config;

@@ -8,11 +8,9 @@ import {
   type NodeHealth,
 } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { listenersOf } from './container-listeners.js';
 import { checkContainer } from './container-check.js';
-
-const containersPerTurn = 10;
+import { readRunning } from './read-running.js';
 
 export class ContainerHealth {
   readonly #runtime: Pick<ContainerRuntime, 'get' | 'list' | 'counters' | 'pids'>;
@@ -67,18 +65,12 @@ export class ContainerHealth {
 
   async #countKills(): Promise<void> {
     const kills = new Map<string, { count: number; atMs: number }>();
-    let read = 0;
-    for (const { phase, config } of this.#runtime.list()) {
+    await readRunning({ runtime: this.#runtime }, ({ config }) => {
       const taskId = config.labels['com.docker.swarm.task.id'];
-      if (phase !== 'running' || taskId === undefined || !config.resources.memoryBytes) continue;
-      if (++read % containersPerTurn === 0) await nextTurn();
-      try {
-        const [count, known] = [this.#runtime.counters(config.id).memoryKills, this.#kills.get(taskId)];
-        if (count > 0) kills.set(taskId, known?.count === count ? known : { count, atMs: this.#nowMs() });
-      } catch {
-        // The container has ended meanwhile, and its task reports why.
-      }
-    }
+      if (taskId === undefined || !config.resources.memoryBytes) return;
+      const [count, known] = [this.#runtime.counters(config.id).memoryKills, this.#kills.get(taskId)];
+      if (count > 0) kills.set(taskId, known?.count === count ? known : { count, atMs: this.#nowMs() });
+    });
     this.#kills = kills;
   }
 }

@@ -15,7 +15,6 @@ import { NoAnswerError } from '#libs/rpc';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PeerCertificate } from 'node:tls';
 import { Backoff } from '#libs/concurrency';
-import type { Log } from '#libs/log';
 import { issuedBy, managerInTurn, rootShownBy } from './certificate-calls.js';
 import {
   askOwnManager,
@@ -24,10 +23,10 @@ import {
   unsealed,
   type IssuedPems,
   type ObtainedIdentity,
+  type OwnManagerOptions,
 } from './own-manager.js';
 
-export interface IdentityOptions {
-  config: NodeConfig;
+export interface IdentityOptions extends OwnManagerOptions {
   /** Returns the host:port of each currently known manager. */
   managers(): readonly string[];
   /** Returns an error if the server must not be trusted as a manager, although it has a manager's certificate. */
@@ -37,10 +36,6 @@ export interface IdentityOptions {
   /** How long a first join may take without reaching any manager. If absent, there is no limit. */
   joinWaitMsMax?: number;
   nowMs(): number;
-  fraction(): number;
-  log: Log;
-  /** Called with the reason after each failed attempt to replace a manager's expired certificate. */
-  waitsFor?(reason: string): void;
   /** How often to check whether the certificate is due for renewal. */
   renewalLookIntervalMs?: number;
   /**

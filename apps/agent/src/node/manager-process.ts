@@ -2,17 +2,17 @@
  * Keeps this node's manager process running. The manager survives a crash of the agent: the next agent finds it and
  * leaves it running. After an upgrade, a manager from another build is replaced.
  */
-import { buildOf, LogLimiter, replaceWhole } from '#libs/files';
+import { buildOf, isServed, LogLimiter, readIfPresent, replaceWhole } from '#libs/files';
 import type { NodeConfig } from '#libs/model';
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Backoff } from '#libs/concurrency';
 import { isJournal, type Log } from '#libs/log';
 import { CrashStreak } from './crash-streak.js';
-import { isListening } from './manager-socket.js';
 import { managerAllocatorVariables, managerHeapFlags } from './manager-heap.js';
+import { readProcess, signal } from './processes.js';
 
 export interface ManagerProcessOptions {
   config: Pick<NodeConfig, 'stateDir' | 'runDir' | 'managerSocket'>;
@@ -32,7 +32,7 @@ export class ManagerProcess {
   readonly #options: ManagerProcessOptions;
   readonly #backoff: Backoff;
   readonly #pidFile: string;
-  /** Records the build of the running process. The first Enxame version did not write this file. */
+  /** Records the build of the running process. */
   readonly #buildFile: string;
   /** The manager's configuration: the node's own, plus the node's current cluster membership. */
   readonly #configFile: string;
@@ -105,16 +105,11 @@ export class ManagerProcess {
     this.#watchAdopted(pid, performance.now());
   }
 
-  /** Stops supervising the process, but leaves it running. */
-  release(): void {
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves when the process has exited. */
+  async stop(): Promise<void> {
     this.#wanted = false;
     this.#logLimiter.stop();
     clearTimeout(this.#timer);
-  }
-
-  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves when the process has exited. */
-  async stop(): Promise<void> {
-    this.release();
     const pid = this.#livingPid();
     if (pid !== undefined) await this.#end(pid);
   }
@@ -134,7 +129,7 @@ export class ManagerProcess {
 
   /** Returns whether the manager is listening on its socket. A running manager may still be starting. */
   isAnswering(): Promise<boolean> {
-    return isListening(this.#options.config.managerSocket);
+    return isServed(this.#options.config.managerSocket);
   }
 
   #spawn(): void {
@@ -203,28 +198,9 @@ export class ManagerProcess {
   #livingPid(): number | undefined {
     const pid = Number(readIfPresent(this.#pidFile)?.trim());
     if (!Number.isInteger(pid) || pid <= 1) return undefined;
-    const arguments_ = readIfPresent(`/proc/${pid}/cmdline`)?.split('\0') ?? [];
+    const arguments_ = readProcess(pid, 'cmdline').split('\0');
     // Compare only the file name, because another version may have been installed in another directory.
     const isManager = arguments_.some((argument) => basename(argument) === basename(this.#options.mainFile));
     return isManager && arguments_.includes(this.#configFile) ? pid : undefined;
-  }
-}
-
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    // The process has already exited.
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
-}
-
-function readIfPresent(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ESRCH') return undefined;
-    throw error;
   }
 }

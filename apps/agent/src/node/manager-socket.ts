@@ -2,9 +2,7 @@
 import { readText, send } from '#libs/http';
 import { EnxameError, managerFailureFile, type ManagerFailure, type NodeConfig } from '#libs/model';
 import { readFileSync } from 'node:fs';
-import { connect } from 'node:net';
 
-const probeWaitMs = 10_000;
 const answerBytesMax = 64 * 1024 * 1024;
 
 export interface ManagerCall {
@@ -52,18 +50,4 @@ export function readManagerFailure(config: Pick<NodeConfig, 'managerSocket'>): M
     // Usually the file does not exist, because the manager is running or starting.
     return undefined;
   }
-}
-
-/** True when a process listens on the socket. */
-export function isListening(socketPath: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(socketPath);
-    const done = (listening: boolean): void => {
-      socket.destroy();
-      resolve(listening);
-    };
-    socket.setTimeout(probeWaitMs, () => done(false));
-    socket.once('connect', () => done(true));
-    socket.once('error', () => done(false));
-  });
 }

@@ -58,7 +58,7 @@ export async function unsealed(
     try {
       const { unlockKey, earlierUnlockKeys } = await askUnlockKeys(config);
       const opened = openIdentity(stored, [unlockKey, ...earlierUnlockKeys].filter(Boolean));
-      if (opened !== undefined) return obtained(opened.identity, opened.unlockKey);
+      if (opened !== undefined) return { ...opened.identity, unlockKey: opened.unlockKey };
       return await askOwnManagerAnew(config, unlockKey || undefined);
     } catch (error) {
       log('debug', "this node's private key is locked, and the manager on this node is not responding", {
@@ -105,11 +105,7 @@ async function askOwnManagerAnew(
 ): Promise<ObtainedIdentity> {
   const { keyPem, requestPem } = await createCertificateRequest();
   const issued = await askOwnManager(config, requestPem);
-  return obtained(writeNodeIdentity(config.stateDir, { keyPem, ...issued }, unlockKey), unlockKey);
-}
-
-function obtained(identity: NodeIdentity, unlockKey: string | undefined): ObtainedIdentity {
-  return { ...identity, ...(unlockKey === undefined ? {} : { unlockKey }) };
+  return { ...writeNodeIdentity(config.stateDir, { keyPem, ...issued }, unlockKey), unlockKey };
 }
 
 interface UnlockKeys {

@@ -1,6 +1,6 @@
 /** Stops all of a node's containers, and defines the route that shuts the node down. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { reachesAny, type ContainerRuntime, type ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
 
@@ -63,7 +63,7 @@ export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) =
       }
       const containers = request.query.get('containers') ?? 'keep';
       if (containers !== 'stop' && containers !== 'keep') {
-        throw new EnxameError('invalid-argument', '"containers" must be "stop" or "keep"');
+        throw invalidArgument('"containers" must be "stop" or "keep"');
       }
       await shutDown({ stopContainers: containers === 'stop' });
       response.empty(204);

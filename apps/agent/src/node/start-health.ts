@@ -3,7 +3,7 @@
  * the node is tested with a probe container that needs no user's image or command. While the probe fails, the cluster
  * sends no tasks here, and the probe is retried.
  */
-import { describeError } from '#libs/model';
+import { backoffMs, describeError } from '#libs/model';
 import type { Log } from '#libs/log';
 
 export interface StartHealthOptions {
@@ -18,8 +18,6 @@ export interface StartHealthOptions {
 
 export class StartHealth {
   readonly #options: StartHealthOptions;
-  readonly #pauseMs: { first: number; max: number };
-  #nextPauseMs: number;
   #fault: string | undefined;
   #isProbing = false;
   #isStopped = false;
@@ -27,8 +25,6 @@ export class StartHealth {
 
   constructor(options: StartHealthOptions) {
     this.#options = options;
-    this.#pauseMs = options.pauseMs ?? { first: 1_000, max: 30_000 };
-    this.#nextPauseMs = this.#pauseMs.first;
   }
 
   get fault(): string | undefined {
@@ -46,18 +42,15 @@ export class StartHealth {
     clearTimeout(this.#timer);
   }
 
-  async #probe(): Promise<void> {
+  async #probe(attempt = 1): Promise<void> {
     this.#isProbing = true;
     const reason = await this.#options.probe().then(() => undefined, describeError);
     this.#isProbing = false;
     if (this.#isStopped) return;
     this.#become(reason === undefined ? undefined : `this node cannot start containers: ${reason}`);
-    if (reason === undefined) {
-      this.#nextPauseMs = this.#pauseMs.first;
-      return;
-    }
-    this.#timer = setTimeout(() => void this.#probe(), this.#nextPauseMs);
-    this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, this.#pauseMs.max);
+    const { pauseMs = { first: 1_000, max: 30_000 } } = this.#options;
+    if (reason !== undefined)
+      this.#timer = setTimeout(() => void this.#probe(attempt + 1), backoffMs(pauseMs, attempt));
   }
 
   #become(fault: string | undefined): void {

@@ -1,7 +1,6 @@
 /** Measures the node and its containers, and reports the sums per service as often as the leader asks. */
 import { readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Log } from '#libs/log';
 import {
   addUsage,
@@ -14,6 +13,7 @@ import {
   type Usage,
 } from '#libs/model';
 import type { ContainerRuntime } from '#libs/runtime';
+import { readRunning } from './read-running.js';
 
 export interface StatsSamplerOptions {
   runtime: Pick<ContainerRuntime, 'list' | 'sample'>;
@@ -35,8 +35,6 @@ export interface Measured {
   usage: Usage;
 }
 
-/** How many containers are read before yielding to the event loop. That many take about a millisecond. */
-const samplesPerTurn = 10;
 /** /proc/stat counts in hundredths of a second. */
 const nanosecondsPerTick = 1e7;
 const machine = 'machine';
@@ -81,26 +79,16 @@ export class StatsSampler {
 
   async #sample(): Promise<void> {
     if (this.#request === undefined) return;
-    const { runtime, log } = this.#options;
+    const { runtime } = this.#options;
     const counters = new Map<string, Counters>();
     const usageOf = (id: string, now: Counters): Usage => {
       counters.set(id, now);
       return usageBetween(this.#counters.get(id), now);
     };
     const containers: Measured[] = [];
-    for (const { phase, config } of runtime.list()) {
-      if (phase !== 'running') continue;
-      if (containers.length % samplesPerTurn === 0) await nextTurn();
-      try {
-        containers.push({
-          labels: config.labels,
-          usage: usageOf(config.id, countersOf(runtime.sample(config.id))),
-        });
-      } catch (error) {
-        // The container exited while it was being read.
-        log('debug', 'cannot read the stats of a container', { container: config.id, error });
-      }
-    }
+    await readRunning(this.#options, ({ config: { id, labels } }) => {
+      containers.push({ labels, usage: usageOf(id, countersOf(runtime.sample(id))) });
+    });
     this.#latest = { node: usageOf(machine, readMachine()), containers };
     this.#counters = counters;
     this.#publish();

@@ -2,7 +2,7 @@
 import { queryFlag, type Route } from '#libs/docker-api';
 import {
   clusterSelfTest,
-  EnxameError,
+  invalidArgument,
   selfTestFinish,
   selfTestReach,
   selfTestStart,
@@ -33,10 +33,7 @@ export function selfTestRoutes(test: SelfTest, forward: Pick<ClusterForward, 'ca
         !Number.isInteger(target.port) ||
         typeof target.id !== 'string'
       )
-        throw new EnxameError(
-          'invalid-argument',
-          '"target" must contain "address" (an IP address), "port" and "id"',
-        );
+        throw invalidArgument('"target" must contain "address" (an IP address), "port" and "id"');
       return test.reach(String(id), target);
     }),
     post(selfTestFinish, async (request) => {

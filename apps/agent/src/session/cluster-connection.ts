@@ -184,7 +184,7 @@ export class ClusterConnection {
       enginePort: config.enginePort,
       relaySocket: `${config.runDir}/relay.sock`,
       onReroute: () => options.cluster.suspectLinks?.(),
-      ...(config.dataPathAddress === undefined ? {} : { dataPathAddress: config.dataPathAddress }),
+      dataPathAddress: config.dataPathAddress,
       dataPathMtu: () => network.underlayMtu(),
       linkKey: () => network.links.publicKey,
       ipv4Address: () =>
@@ -216,7 +216,6 @@ export class ClusterConnection {
         if (connected) options.leases.renewNow();
         this.#tryKeys(connected);
       },
-      nowMs: () => options.nowMs(),
       fraction: () => options.fraction(),
       log,
     });
@@ -326,13 +325,8 @@ export class ClusterConnection {
   #tryKeys(connected: boolean): void {
     clearInterval(this.#keysTimer);
     if (connected) return;
-    const { network, log } = this.#options;
     this.#keysTimer = setInterval(() => {
-      network
-        .turnToOtherKey()
-        .catch((error: unknown) =>
-          log('warn', 'cannot rotate the WireGuard key; keeping the current key', { error }),
-        );
+      this.#options.network.turnToOtherKey().catch((error: unknown) => this.#keyFailed(error));
     }, otherKeyAfterMs).unref();
   }
 
@@ -364,9 +358,12 @@ export class ClusterConnection {
     // The WireGuard key is renewed together with the certificate.
     this.#options.network.links.renew().then(
       () => this.#session.linkKeyChanged(),
-      (error: unknown) =>
-        this.#options.log('warn', 'cannot rotate the WireGuard key; keeping the current key', { error }),
+      (error: unknown) => this.#keyFailed(error),
     );
+  }
+
+  #keyFailed(error: unknown): void {
+    this.#options.log('warn', 'cannot rotate the WireGuard key; keeping the current key', { error });
   }
 
   /** Why this node cannot start containers now. */

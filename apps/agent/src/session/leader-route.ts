@@ -1,6 +1,6 @@
 /** `POST /_enxame/leader`, which a manager calls when it becomes the leader. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError, isHostPort, leaderOfNode, type ClusterHistory } from '#libs/model';
+import { invalidArgument, isHostPort, leaderOfNode, type ClusterHistory } from '#libs/model';
 
 /** `leaderIs` throws `conflict` if this node does not accept that leader. */
 export function leaderRoute(leaderIs: (address: string, history?: ClusterHistory) => void): Route {
@@ -13,7 +13,7 @@ export function leaderRoute(leaderIs: (address: string, history?: ClusterHistory
         history?: Partial<Record<keyof ClusterHistory, unknown>>;
       };
       if (typeof address !== 'string' || !isHostPort(address)) {
-        throw new EnxameError('invalid-argument', 'invalid address: must be host:port');
+        throw invalidArgument('invalid address: must be host:port');
       }
       const told = history && { atMs: Number(history.atMs), takesOver: history.takesOver === true };
       leaderIs(address, told);

@@ -38,7 +38,7 @@ function parsed(body: Buffer): unknown {
 
 /** Undefined if the managers do not use encrypted links, or do not support them. */
 export function linksOf(items: readonly session.Item[], self: NodeId): LearnedLinks | undefined {
-  const known = items.map((item) => JSON.parse(item.body.toString('utf8')) as AssignmentItem);
+  const known = items.map((item) => parsed(item.body) as AssignmentItem);
   const settings = known.find((item) => item.kind === 'settings');
   return settings && { self, settings, peers: known.filter((item) => item.kind === 'peer') };
 }

@@ -21,15 +21,11 @@ export class Questions {
     waitMs = answerWaitMs,
   ): Promise<T | undefined> {
     const queryId = this.#next++;
-    const answer = new Promise<Answer | undefined>((resolve) => {
-      const timer = setTimeout(() => resolve(undefined), waitMs);
-      this.#waiting.set(queryId, (found) => {
-        clearTimeout(timer);
-        resolve(found);
-      });
-    });
+    const answer = new Promise<Answer | undefined>((resolve) => this.#waiting.set(queryId, resolve));
+    const timer = setTimeout(() => this.#waiting.get(queryId)?.(undefined), waitMs);
     send(queryId);
     const found = await answer;
+    clearTimeout(timer);
     this.#waiting.delete(queryId);
     return found as T | undefined;
   }

@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  invalidArgument,
   type ClusterEvent,
   type ClusterHistory,
   type HeldTls,
@@ -29,6 +30,7 @@ import type { Renewal, RenewalAnswer } from '#libs/leases';
 import { Backoff } from '#libs/concurrency';
 import { registerMessage, takeDirectives, type SessionClientOptions } from './session-options.js';
 import { SessionRelay } from './session-relay.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
@@ -180,13 +182,7 @@ export class SessionClient implements LeaderSession {
     this.#outbox.flushEvents();
     this.#send(lastWord);
     stream.end();
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, farewellWaitMs);
-      stream.once('end', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+    await Promise.race([new Promise((resolve) => stream.once('end', resolve)), sleep(farewellWaitMs)]);
   }
 
   /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
@@ -308,13 +304,11 @@ export class SessionClient implements LeaderSession {
     const { managers, log } = this.#options;
     const target = managers.next();
     if (target === undefined)
-      throw new EnxameError('invalid-argument', 'cannot connect to the cluster: no manager address is known');
+      throw invalidArgument('cannot connect to the cluster: no manager address is known');
     const identity = this.#options.identity();
     const tls = {
+      ...identity,
       kind: 'mutual',
-      keyPem: identity.keyPem,
-      certificatePem: identity.certificatePem,
-      rootCertificatePem: identity.rootCertificatePem,
       serverName: managerServerName,
       refuseServer: managers.refuseServer,
     } as const;
@@ -325,27 +319,23 @@ export class SessionClient implements LeaderSession {
     this.#target = target;
     this.#client = client;
     this.#stream = stream;
-    const mine = (action: () => void) => () => {
-      if (this.#stream === stream) action();
-    };
-    stream.on('data', (message: session.LeaderMessage) => mine(() => this.#receive(message))());
-    stream.on('error', (error: Error) => {
-      mine(() => {
-        const broken = fromServiceError(error);
-        const { code, message } = broken;
-        const isRefused = refusalCodes.has(code) || isClockError(broken);
-        if (isRefused) this.#refusal = broken;
-        if (isRefused) this.#options.onRefusal?.(broken);
-        const fields = { manager: target, code, reason: message };
-        if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);
-        else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);
-        this.#reconnectLater();
-      })();
+    stream.on('data', (message: session.LeaderMessage) => {
+      if (this.#stream === stream) this.#receive(message);
     });
-    stream.on(
-      'end',
-      mine(() => this.#reconnectLater()),
-    );
+    stream.on('error', (error: Error) => {
+      if (this.#stream !== stream) return;
+      const broken = fromServiceError(error);
+      const fields = { manager: target, code: broken.code, reason: broken.message };
+      if (refusalCodes.has(broken.code) || isClockError(broken)) {
+        this.#refusal = broken;
+        this.#options.onRefusal?.(broken);
+        this.#logRefusal('warn', 'the managers refuse this node', fields);
+      } else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);
+      this.#reconnectLater();
+    });
+    stream.on('end', () => {
+      if (this.#stream === stream) this.#reconnectLater();
+    });
     this.#restartWatchdog(target === this.#silentTarget ? repeatedRegisterTimeoutMs : registerTimeoutMs);
     this.#silentTarget = undefined;
     this.#reviewLater();

@@ -62,7 +62,6 @@ export interface SessionClientOptions {
   onConnection(connected: boolean): void;
   /** Called each time that a manager refuses this node. */
   onRefusal?(error: EnxameError): void;
-  nowMs(): number;
   /** A random number in [0, 1). */
   fraction(): number;
   log: Log;

@@ -2,7 +2,7 @@
  * Parses Docker's listen, advertise and remote addresses: an IP address or an interface name, with an optional `:port`.
  * IPv6 may be written with or without brackets. Pure: the caller supplies the interfaces.
  */
-import { EnxameError, joinHostPort } from '#libs/model';
+import { invalidArgument, joinHostPort } from '#libs/model';
 import { isIP, SocketAddress } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
 
@@ -48,19 +48,17 @@ export function resolveClusterAddress(
       ? { host: isEvery(listenHost) ? node.address : listenHost, port: undefined }
       : splitPort(request.advertise, badAdvertise);
   const address = hostOf(advertise.host, node.interfaces, badAdvertise);
-  if (isEvery(address)) throw new EnxameError('invalid-argument', badAdvertise);
+  if (isEvery(address)) throw invalidArgument(badAdvertise);
   requireOwn(address, 'advertise address', node.interfaces);
   if (!isEvery(listenHost) && listenHost !== address) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `listen address ${listenHost} must be 0.0.0.0, [::] or the advertise address ${address}`,
     );
   }
   const listenPort = listen.port ?? clusterPortDefault;
   const port = advertise.port ?? listenPort;
   if (request.listen !== '' && listen.port !== undefined && port !== listenPort) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `advertise port ${port} must equal the listen port ${listenPort}: port translation is not supported`,
     );
   }
@@ -77,7 +75,7 @@ export function resolveDataPathAddress(
 ): string | undefined {
   if (request === '') return undefined;
   const address = hostOf(withoutBrackets(request), node.interfaces, badDataPath);
-  if (isEvery(address)) throw new EnxameError('invalid-argument', badDataPath);
+  if (isEvery(address)) throw invalidArgument(badDataPath);
   requireOwn(address, 'data path address', node.interfaces);
   return address === node.address ? undefined : address;
 }
@@ -88,25 +86,20 @@ export function parseRemoteAddress(text: string): string {
   const { host, port } = splitPort(text, words);
   const address = ipOf(host);
   if (address === undefined && !/^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,252})$/.test(host)) {
-    throw new EnxameError(
-      'invalid-argument',
-      `${words}: must be an IP address or host name, with an optional port`,
-    );
+    throw invalidArgument(`${words}: must be an IP address or host name, with an optional port`);
   }
   return joinHostPort(address ?? host, port ?? clusterPortDefault);
 }
 
 function requireOwn(address: string, what: string, interfaces: Interfaces): void {
   if (isLinkLocal(address)) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `${what} ${address} is link-local, so other nodes cannot reach it reliably. Use a routable address`,
     );
   }
   const own = addressesOf(interfaces).filter((each) => !isLinkLocal(each));
   if (own.includes(address)) return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `${what} ${address} is not an address of this node (its addresses: ${own.join(', ') || 'none'})`,
   );
 }
@@ -122,7 +115,7 @@ function splitPort(text: string, words: string): { host: string; port: number | 
   if (at < 0) return { host: text, port: undefined };
   const port = Number(text.slice(at + 1));
   if (!/^\d{1,5}$/.test(text.slice(at + 1)) || port < 1 || port > 65_535) {
-    throw new EnxameError('invalid-argument', `${words}: the port must be a number from 1 to 65535`);
+    throw invalidArgument(`${words}: the port must be a number from 1 to 65535`);
   }
   return { host: withoutBrackets(text.slice(0, at)), port };
 }
@@ -144,7 +137,7 @@ function hostOf(host: string, interfaces: Interfaces, words: string): string {
   const named = interfaces[host];
   if (named === undefined) {
     const address = ipOf(host);
-    if (address === undefined) throw new EnxameError('invalid-argument', words);
+    if (address === undefined) throw invalidArgument(words);
     return address;
   }
   for (const family of ['IPv4', 'IPv6'] as const) {
@@ -153,14 +146,11 @@ function hostOf(host: string, interfaces: Interfaces, words: string): string {
       .map(({ address }) => address);
     const [only, another] = addresses;
     if (another !== undefined) {
-      throw new EnxameError(
-        'invalid-argument',
-        `interface ${host} has more than one ${family} address (${only} and ${another})`,
-      );
+      throw invalidArgument(`interface ${host} has more than one ${family} address (${only} and ${another})`);
     }
     if (only !== undefined) return only;
   }
-  throw new EnxameError('invalid-argument', `interface ${host} has no usable IPv4 or IPv6 address`);
+  throw invalidArgument(`interface ${host} has no usable IPv4 or IPv6 address`);
 }
 
 export function addressesOf(interfaces: Interfaces): string[] {

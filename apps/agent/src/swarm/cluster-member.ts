@@ -10,7 +10,6 @@ import {
   recoveryFile,
   restoredFile,
   unfinishedRestoreFile,
-  type MachineStop,
   type NodeConfig,
   type NodeId,
 } from '#libs/model';
@@ -85,6 +84,11 @@ export class ClusterMember {
     return this.#inSession.signal;
   }
 
+  /** Undefined until the node has a certificate. */
+  get connection(): ClusterConnection | undefined {
+    return this.#connection;
+  }
+
   get roster(): ManagerRoster {
     return this.#options.managers.roster;
   }
@@ -156,16 +160,6 @@ export class ClusterMember {
     this.#connection?.stop();
   }
 
-  /** The machine is shutting down. Resolves when no task runs here. */
-  async evacuate(reason: MachineStop): Promise<void> {
-    await this.#connection?.evacuate(reason);
-  }
-
-  /** As `ClusterConnection.setLeaving`. */
-  setLeaving(isLeaving: boolean): void {
-    this.#connection?.setLeaving(isLeaving);
-  }
-
   /** Like `stop()`, but first tells the leader that the node is leaving the cluster or shutting down. */
   async leave(): Promise<void> {
     await this.#connection?.farewell();
@@ -173,21 +167,15 @@ export class ClusterMember {
   }
 
   #identityOptions() {
-    const { config, managers, network, followed, nowMs, fraction, log, joinWaitMsMax, expired } =
-      this.#options;
+    const { managers, network, followed } = this.#options;
     return {
-      config,
+      ...this.#options,
       managers: () => managers.addresses(),
       refuseServer: managers.refuseServer,
       linkKey: () => network.links.publicKey,
-      nowMs,
-      fraction,
-      log,
       waitsFor: (reason: string) => (this.#waitsFor = reason),
       trustFound: () => this.#restartManager(),
       isFollowed: (restoredAtMs: number) => followed.isSame(restoredAtMs),
-      expired,
-      ...(joinWaitMsMax === undefined ? {} : { joinWaitMsMax }),
     };
   }
 

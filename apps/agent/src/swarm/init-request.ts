@@ -1,5 +1,6 @@
 /** The options of `docker swarm init` for a new cluster: its address pools and its certificate authority. */
-import { EnxameError, trafficEncryptions, type NodeConfig, type TrafficEncryption } from '#libs/model';
+import { parsePrefix } from '#libs/network';
+import { invalidArgument, trafficEncryptions, type NodeConfig, type TrafficEncryption } from '#libs/model';
 import { dataPathPort, subnetSizes, type SwarmInitDto } from '../engine/front-door/swarm-requests.dto.js';
 
 const defaults = { subnetSize: 24, dataPathPort: 4789 } as const;
@@ -15,18 +16,12 @@ export function initMembership(
 ): Extract<NodeConfig['membership'], { kind: 'init' }> {
   const port = request.DataPathPort || defaults.dataPathPort;
   if (port < dataPathPort.first) {
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid DataPathPort: must be from ${dataPathPort.first} to ${dataPathPort.last}`,
-    );
+    throw invalidArgument(`invalid DataPathPort: must be from ${dataPathPort.first} to ${dataPathPort.last}`);
   }
   const pools = request.DefaultAddrPool ?? [];
   const subnetSize = request.SubnetSize || defaults.subnetSize;
   if (subnetSize < subnetSizes.first) {
-    throw new EnxameError(
-      'invalid-argument',
-      `invalid SubnetSize: must be from ${subnetSizes.first} to ${subnetSizes.last}`,
-    );
+    throw invalidArgument(`invalid SubnetSize: must be from ${subnetSizes.first} to ${subnetSizes.last}`);
   }
   for (const pool of pools) checkPool(pool, subnetSize);
   checkExternalCas(request.Spec);
@@ -45,21 +40,16 @@ function encryptionOf(
 ): { encryption?: TrafficEncryption } {
   const { DataPath } = (spec?.['EncryptionConfig'] ?? {}) as { DataPath?: TrafficEncryption };
   if (DataPath && !trafficEncryptions.includes(DataPath))
-    throw new EnxameError('invalid-argument', 'invalid EncryptionConfig.DataPath: must be on, off or auto');
+    throw invalidArgument('invalid EncryptionConfig.DataPath: must be on, off or auto');
   const encryption = DataPath || usual;
   return encryption === undefined ? {} : { encryption };
 }
 
 function checkPool(pool: string, subnetSize: number): void {
-  const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\/(\d{1,2})$/.exec(pool);
-  const numbers = match?.slice(1).map(Number) ?? [];
-  const [length = 33] = numbers.slice(4);
-  if (numbers.length !== 5 || numbers.slice(0, 4).some((part) => part > 255) || length > 32) {
-    throw new EnxameError('invalid-argument', `invalid DefaultAddrPool: ${pool} is not an IPv4 CIDR`);
-  }
+  const length = parsePrefix(pool)?.length;
+  if (length === undefined) throw invalidArgument(`invalid DefaultAddrPool: ${pool} is not an IPv4 CIDR`);
   if (length > subnetSize) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `invalid DefaultAddrPool: ${pool} is too small to hold a /${subnetSize} subnet (SubnetSize)`,
     );
   }
@@ -71,8 +61,7 @@ function checkExternalCas(spec: SwarmInitDto['Spec']): void {
   if (!Array.isArray(ExternalCAs)) return;
   const position = ExternalCAs.findIndex((ca: { CACert?: string } | null) => !ca?.CACert);
   if (position < 0) return;
-  throw new EnxameError(
-    'invalid-argument',
+  throw invalidArgument(
     `invalid CAConfig.ExternalCAs[${position}]: CACert is missing. Without it, the cluster would generate its own root key, which the external CA ` +
       'does not have. Create the cluster without an external CA, then run: docker swarm ca ' +
       '--rotate --ca-cert ROOT.pem --external-ca protocol=cfssl,url=URL',

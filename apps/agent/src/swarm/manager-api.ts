@@ -4,25 +4,23 @@ import type { NodeStatus } from '../node/node-status.js';
 import { callManager, type ManagerAnswer } from '../node/manager-socket.js';
 import type { ManagerCounts } from './leave-messages.js';
 import type { SwarmInitDto } from '../engine/front-door/swarm-requests.dto.js';
+import { until } from '../node/until.js';
 
-interface ApiNode {
+interface ApiObject {
   ID: string;
   Version: { Index: number };
   Spec: Record<string, unknown>;
-  ManagerStatus?: { Reachability: string };
 }
 
-interface ApiSwarm {
-  Version: { Index: number };
-  Spec: Record<string, unknown>;
+interface ApiNode extends ApiObject {
+  ManagerStatus?: { Reachability: string };
 }
 
 const callWaitMs = 10_000;
 const countWaitMs = 3_000;
 const resignWaitMs = 10_000;
-const resignPollMs = 100;
 const voteWaitMs = 10_000;
-const votePollMs = 100;
+const pollMs = 100;
 
 export class ManagerApi {
   readonly #socketPath: string;
@@ -35,7 +33,7 @@ export class ManagerApi {
   async adjust(request: SwarmInitDto): Promise<void> {
     const asked = withoutZeros(request.Spec ?? {});
     if (asked !== undefined) {
-      const { Spec, Version } = await this.#read<ApiSwarm>('/swarm');
+      const { Spec, Version } = await this.#read<ApiObject>('/swarm');
       await this.#post(`/swarm/update?version=${Version.Index}`, merge(Spec, asked));
     }
     const { Availability } = request;
@@ -68,12 +66,9 @@ export class ManagerApi {
     if (nodeId === undefined || counts === undefined || counts.reachable < 2) return;
     try {
       await this.#updateSelf(nodeId, { Role: 'worker' });
-      const giveUpAt = performance.now() + resignWaitMs;
-      while (performance.now() < giveUpAt) {
-        const node = await this.#read<ApiNode>(`/nodes/${nodeId}`);
-        if (node.ManagerStatus === undefined) return;
-        await new Promise((resolve) => setTimeout(resolve, resignPollMs));
-      }
+      const isDemoted = async (): Promise<boolean> =>
+        (await this.#read<ApiNode>(`/nodes/${nodeId}`)).ManagerStatus === undefined;
+      await until(resignWaitMs, isDemoted, pollMs);
     } catch (error) {
       // A manager that has been removed from the Raft group can no longer read, so this error usually means that the
       // demotion is complete.
@@ -86,10 +81,7 @@ export class ManagerApi {
    * another manager may cost the cluster its leader, although there seem to be enough managers.
    */
   async untilVoting(nodeId: string): Promise<void> {
-    const giveUpAt = performance.now() + voteWaitMs;
-    while (performance.now() < giveUpAt && !(await this.#isVoting(nodeId))) {
-      await new Promise((resolve) => setTimeout(resolve, votePollMs));
-    }
+    await until(voteWaitMs, () => this.#isVoting(nodeId), pollMs);
   }
 
   async #isVoting(nodeId: string): Promise<boolean> {

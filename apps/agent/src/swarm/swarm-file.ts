@@ -2,10 +2,9 @@
  * This node's membership, stored on disk: how it joined its cluster, where other nodes reach it, and the managers that
  * it knows. Once the file exists, it overrides the configuration's `membership` and address.
  */
-import { makeFolderSync, replaceDurablySync } from '#libs/files';
+import { makeFolderSync, readIfPresent, replaceDurablySync } from '#libs/files';
 import { EnxameError, type NodeConfig } from '#libs/model';
 import type { ManagerRoster } from '#libs/pki';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ManagerPeer } from '../node/cluster-access.js';
 
@@ -34,13 +33,8 @@ export function swarmFile(stateDir: string): string {
 /** Reads the file, or derives the state from the configuration if there is no file. */
 export function readSwarmState(config: NodeConfig): SwarmState {
   const file = swarmFile(config.stateDir);
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    return configuredState(config);
-  }
+  const text = readIfPresent(file);
+  if (text === undefined) return configuredState(config);
   try {
     return JSON.parse(text) as SwarmState;
   } catch (cause) {

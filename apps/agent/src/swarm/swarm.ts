@@ -2,13 +2,15 @@
  * `docker swarm init`, `join` and `leave` on this node, one at a time. The new state is saved to disk before the node
  * acts on it, so that a restart at any moment continues the operation.
  */
+import { Turns } from '#libs/concurrency';
 import {
   EnxameError,
+  invalidArgument,
+  joinHostPort,
   swarmLocked,
   type FaultDomain,
   type FaultDomains,
   type NodeConfig,
-  joinHostPort,
 } from '#libs/model';
 import { parseJoinToken, type ManagerRoster } from '#libs/pki';
 import type { NodeStatus } from '../node/node-status.js';
@@ -29,6 +31,7 @@ import { leaveWarning, volumesWarning } from './leave-messages.js';
 import type { ManagerApi } from './manager-api.js';
 import { readSwarmState, writeSwarmState, type SwarmState } from './swarm-file.js';
 import type { SwarmInitDto, SwarmJoinDto } from '../engine/front-door/swarm-requests.dto.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface SwarmOptions {
   config: NodeConfig;
@@ -87,8 +90,8 @@ export class Swarm {
   readonly #options: SwarmOptions;
   #state: SwarmState;
   #member: ClusterMember | undefined;
-  /** Serialises init, join, leave and the like. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Runs init, join, leave and address changes one at a time. */
+  readonly #turns = new Turns();
   readonly #stopping = new AbortController();
   /** True while the node belongs to a cluster but has no usable address. */
   #isWaiting = false;
@@ -133,7 +136,7 @@ export class Swarm {
    */
   #watchAddress(): void {
     const timer = setInterval(() => {
-      if (this.#hasNewAddress()) void this.#inTurn(() => this.#moveToAddress());
+      if (this.#hasNewAddress()) void this.#turns.take(() => this.#moveToAddress());
     }, addressWatchMs);
     timer.unref();
     this.#stopping.signal.addEventListener('abort', () => clearInterval(timer));
@@ -161,9 +164,11 @@ export class Swarm {
 
   /** Finishes an interrupted leave. A failure is retried at the next start, and the node works in the meantime. */
   #endLeaving(): void {
-    this.#inTurn(() => this.#leave()).catch((error: unknown) => {
-      this.#options.log('error', 'cannot finish leaving the cluster', { error });
-    });
+    this.#turns
+      .take(() => this.#leave())
+      .catch((error: unknown) => {
+        this.#options.log('error', 'cannot finish leaving the cluster', { error });
+      });
   }
 
   /**
@@ -197,7 +202,7 @@ export class Swarm {
 
   /** Reconnects to the cluster as at startup, without restarting the agent. */
   rejoin(): void {
-    void this.#inTurn(async () => {
+    void this.#turns.take(async () => {
       if (this.#member === undefined) return;
       this.#member.stop();
       this.#begin({}).catch(() => undefined);
@@ -224,7 +229,7 @@ export class Swarm {
 
   /** Resolves with the id of this node. */
   init(request: SwarmInitDto): Promise<string> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       // As in Docker, `--force-new-cluster` on a node without a cluster is an ordinary init.
       if (request.ForceNewCluster === true && this.#member !== undefined) {
         return this.#forceNewCluster(request);
@@ -238,8 +243,7 @@ export class Swarm {
           'encryption of all traffic between nodes needs WireGuard, which this node does not have. ' +
             'Install wireguard-tools and the WireGuard kernel module, then restart enxame',
         );
-      const { address, port, dataPath } = this.#clusterAddress(request);
-      await this.#joinCluster({ membership, address, clusterPort: port, managers: [], ...dataPath }, {});
+      await this.#joinCluster({ membership, ...this.#clusterAddress(request), managers: [] }, {});
       try {
         await this.#options.managerApi.adjust(request);
       } catch (error) {
@@ -252,17 +256,16 @@ export class Swarm {
   }
 
   join(request: SwarmJoinDto): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       this.#requireInactive();
       parseJoinToken(request.JoinToken);
       const remoteAddresses = request.RemoteAddrs.map(parseRemoteAddress);
       // On a dual-stack machine, use the address family that reaches the managers.
       const wayIn = remoteAddresses.find((remote) => remote.startsWith('['));
-      const { address, port, dataPath } = this.#clusterAddress(request, this.#options.machineAddress(wayIn));
-      const own = joinHostPort(address, port);
+      const place = this.#clusterAddress(request, this.#options.machineAddress(wayIn));
+      const own = joinHostPort(place.address, place.clusterPort);
       if (remoteAddresses.includes(own)) {
-        throw new EnxameError(
-          'invalid-argument',
+        throw invalidArgument(
           `invalid remoteAddr "${own}": this is the node's own address. Use the address of a manager in the cluster`,
         );
       }
@@ -274,9 +277,7 @@ export class Swarm {
             remoteAddresses,
             ...(request.Availability ? { availability: request.Availability } : {}),
           },
-          address,
-          clusterPort: port,
-          ...dataPath,
+          ...place,
           managers: remoteAddresses.map((remote) => ({ nodeId: '', address: remote })),
         },
         { joinWaitMsMax: unreachableWaitMs },
@@ -287,7 +288,7 @@ export class Swarm {
   }
 
   leave(force: boolean): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       const { state, role } = this.status();
       if (state === 'inactive') throw new EnxameError('not-manager', notInSwarm);
       if (state === 'locked' && !force) throw new EnxameError('not-manager', locked);
@@ -300,12 +301,6 @@ export class Swarm {
       if (role === 'manager' && state === 'active') await this.#options.managerApi.resign(this.status());
       await this.#leave();
     });
-  }
-
-  #inTurn<T>(verb: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(verb);
-    this.#turn = result.catch(() => undefined);
-    return result;
   }
 
   #requireInactive(): void {
@@ -323,15 +318,14 @@ export class Swarm {
   #clusterAddress(
     request: SwarmInitDto | SwarmJoinDto,
     usual = this.#options.machineAddress(),
-  ): { address: string; port: number; dataPath: Pick<SwarmState, 'dataPathAddress'> } {
+  ): Pick<SwarmState, 'address' | 'clusterPort' | 'dataPathAddress'> {
     const { config, interfaces } = this.#options;
     const chosen = resolveClusterAddress(
       { listen: request.ListenAddr ?? '', advertise: request.AdvertiseAddr ?? '' },
       { address: usual ?? config.address, interfaces: interfaces() },
     );
     if (chosen.port === config.enginePort) {
-      throw new EnxameError(
-        'invalid-argument',
+      throw invalidArgument(
         `port ${chosen.port} is reserved for API requests between nodes. Choose another port`,
       );
     }
@@ -339,7 +333,7 @@ export class Swarm {
       address: chosen.address,
       interfaces: interfaces(),
     });
-    return { ...chosen, dataPath: dataPathAddress === undefined ? {} : { dataPathAddress } };
+    return { address: chosen.address, clusterPort: chosen.port, dataPathAddress };
   }
 
   /** Joins or creates the cluster. If that fails, the node leaves it again. After a mere timeout, it keeps trying. */
@@ -435,20 +429,12 @@ export class Swarm {
     // A locked manager could only start the new cluster after an unlock, perhaps days later.
     if (state === 'locked') throw new EnxameError('not-manager', swarmLocked);
     const { membership, restoredAtMs, address: addressBefore, dataPathAddress: dataPathBefore } = this.#state;
-    const { address, port, dataPath } = this.#clusterAddress(request, addressBefore);
+    const place = this.#clusterAddress(request, addressBefore);
     // Keep the data path address, unless the request sets another one or the node's address changes.
-    const keepsDataPath = !request.DataPathAddr && address === addressBefore && dataPathBefore !== undefined;
+    if (!request.DataPathAddr && place.address === addressBefore) place.dataPathAddress = dataPathBefore;
     this.#member?.stop();
     await manager.stop();
-    this.#keep({
-      membership,
-      address,
-      clusterPort: port,
-      ...(keepsDataPath ? { dataPathAddress: dataPathBefore } : dataPath),
-      managers: [],
-      ...(restoredAtMs === undefined ? {} : { restoredAtMs }),
-      forceNewCluster: true,
-    });
+    this.#keep({ membership, ...place, managers: [], restoredAtMs, forceNewCluster: true });
     await withDeadline(this.#begin({}), readyWaitMs);
     await this.#options.managerApi.adjust(request);
     return this.status().nodeId ?? '';
@@ -456,15 +442,7 @@ export class Swarm {
 }
 
 async function withDeadline(work: Promise<void>, waitMs: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new StillJoining('unavailable', joinGoesOn)), waitMs);
-  });
   // A failure after the deadline shows in the node's status.
-  work.catch(() => undefined);
-  try {
-    await Promise.race([work, late]);
-  } finally {
-    clearTimeout(timer);
-  }
+  const isLate = await Promise.race([work, sleep(waitMs, true, { ref: false })]);
+  if (isLate) throw new StillJoining('unavailable', joinGoesOn);
 }

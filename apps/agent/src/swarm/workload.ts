@@ -6,6 +6,7 @@ import type { Log } from '#libs/log';
 import type { ContainerNetworks } from '../engine/networks/container-networks.js';
 import type { ServicePlugins } from '../engine/plugins/index.js';
 import type { Gateway } from '../gateway/gateway.js';
+import { taskLabel } from '../tasks/task-records.js';
 
 export interface WorkloadOptions {
   gateway: Pick<Gateway, 'apply'>;
@@ -16,7 +17,6 @@ export interface WorkloadOptions {
   log: Log;
 }
 
-const taskLabel = 'com.docker.swarm.task.id';
 const graceMsMax = 10_000;
 
 /** The network of a node without a cluster: its own bridge and nothing else. */

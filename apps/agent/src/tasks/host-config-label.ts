@@ -3,7 +3,7 @@
  * `--pid host`. A container label of the service supplies them, as the JSON `HostConfig` of `POST /containers/create`.
  * Every client can set such a label, with `docker service create --container-label` or `labels:` in a stack file.
  */
-import { EnxameError, hostConfigLabel } from '#libs/model';
+import { EnxameError, hostConfigLabel, invalidArgument } from '#libs/model';
 import type { HostConfigDto } from '../engine/containers/request/create-body.dto.js';
 import { hostConfigNames } from '../engine/containers/request/shown-config.js';
 
@@ -42,5 +42,5 @@ function fieldsOf(label: string): object {
 }
 
 function invalid(why: string): EnxameError {
-  return new EnxameError('invalid-argument', `label ${hostConfigLabel}: ${why}`);
+  return invalidArgument(`label ${hostConfigLabel}: ${why}`);
 }

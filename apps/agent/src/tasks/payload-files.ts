@@ -1,7 +1,13 @@
 /**
  * Converts a task's secrets and configs into files for its container, following Docker's rules for their paths. Pure.
  */
-import { EnxameError, type ContainerSpec, type FileTarget, type PayloadItem } from '#libs/model';
+import {
+  EnxameError,
+  invalidArgument,
+  type ContainerSpec,
+  type FileTarget,
+  type PayloadItem,
+} from '#libs/model';
 import type { ContainerFile } from '#libs/runtime';
 import { expandTemplate, type TemplateContext } from '#libs/template';
 import { posix } from 'node:path';
@@ -36,8 +42,7 @@ export function payloadFilesOf(
   };
   const textOf = (kind: PayloadItem['kind'], target: string): string => {
     const reference = references.find((each) => each.kind === kind && each.file?.Name === target);
-    if (reference === undefined)
-      throw new EnxameError('invalid-argument', `${kind} target ${target} not found`);
+    if (reference === undefined) throw invalidArgument(`${kind} target ${target} not found`);
     return data(reference).toString('utf8');
   };
   const files = references.map((reference): ContainerFile => {
@@ -64,8 +69,7 @@ export function payloadFilesOf(
   });
   const bytes = files.reduce((sum, file) => sum + file.data.length, 0);
   if (bytes > bytesMax) {
-    throw new EnxameError(
-      'invalid-argument',
+    throw invalidArgument(
       `the task's secrets and configs add up to ${bytes} bytes, but the limit for a task is ${bytesMax} bytes`,
     );
   }

@@ -2,7 +2,7 @@
  * A task of a service that installs a plugin. The plugin belongs to the node and outlives any single task. It exists as
  * long as the node has a task of the service, and a newer task upgrades it in place.
  */
-import { Reconciler } from '#libs/concurrency';
+import type { Reconciler } from '#libs/concurrency';
 import {
   describeError,
   isTerminal,
@@ -15,8 +15,7 @@ import {
   type TaskStatusReport,
 } from '#libs/model';
 import type { TaskDependencies } from './dependencies.js';
-
-const retryMs = { first: 1_000, max: 1_000 };
+import { taskLoop } from './task-loop.js';
 
 export function isPluginTask(revision: RevisionItem | undefined): boolean {
   return revision?.taskTemplate.Runtime === 'plugin';
@@ -41,24 +40,9 @@ export class PluginTask {
     this.#task = task;
     this.#revision = revision;
     this.#status = known ?? { state: 'assigned', atMs: deps.nowMs(), message: 'assigned' };
-    this.#reconciler = new Reconciler({
-      name: `task ${task.id}`,
-      run: () =>
-        deps.faults.contain(
-          {
-            kind: 'task',
-            name: task.id,
-            isOpen: () => !this.#isClosed,
-            faulted: () => deps.faulted(task.id),
-          },
-          () => this.#reconcile(),
-        ),
-      retryMs,
-      failed: (error) => {
-        if (!this.#isClosed)
-          deps.log('error', 'cannot move a task to its next state; retrying', { task: task.id, error });
-      },
-      nowMs: deps.nowMs,
+    this.#reconciler = taskLoop(deps, task.id, {
+      isClosed: () => this.#isClosed,
+      run: () => this.#reconcile(),
     });
   }
 

@@ -17,7 +17,6 @@ import {
   stackLabel,
   taskStateOrder,
   type ContainerId,
-  type FaultDomain,
   type HookStage,
   type RevisionItem,
   type TaskItem,
@@ -40,6 +39,7 @@ import { Uptime } from './uptime.js';
 import { uptime } from 'node:os';
 import { hooksOf, runHooks } from './hooks.js';
 import { drainTask } from './drain-task.js';
+import { taskLoop } from './task-loop.js';
 
 /** The result of a step: run the next one, or wait for a kick. */
 type StepOutcome = 'again' | 'wait';
@@ -54,10 +54,8 @@ const portsNoticeMs = 2_000;
 /** How long a removed task waits for this node's balancer to drop it. */
 const oldRulesMsMax = 10_000;
 const leaseCheckMs = 200;
-const retryMs = { first: 1000, max: 1000 };
-const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
 
-export { containerIdOf };
+const gone = { error: containerGone, failure: { kind: 'container-lost' } } as const;
 
 export class TaskController {
   readonly #deps: TaskDependencies;
@@ -90,26 +88,9 @@ export class TaskController {
     this.#status = options.known ?? this.#adopted();
     this.#uptime = new Uptime(deps, this.#status.atMs);
     this.#tellNameServer();
-    const domain: FaultDomain = {
-      kind: 'task',
-      name: options.task.id,
-      isOpen: () => !this.#closed,
-      faulted: () => deps.faulted(options.task.id),
-    };
-    this.#reconciler = new Reconciler({
-      name: `task ${options.task.id}`,
-      run: () => deps.faults.contain(domain, () => this.#reconcile()),
-      retryMs,
-      failed: (error) => {
-        // If this controller was closed by a fault, the fault is logged already and `faulted` has replaced the
-        // controller.
-        if (!this.#closed)
-          deps.log('error', 'cannot move a task to its next state; retrying', {
-            task: options.task.id,
-            error,
-          });
-      },
-      nowMs: deps.nowMs,
+    this.#reconciler = taskLoop(deps, options.task.id, {
+      isClosed: () => this.#closed,
+      run: () => this.#reconcile(),
     });
     this.#networkReady = deps.networkSettled().then(() => {
       this.#networkReady = undefined;
@@ -199,10 +180,6 @@ export class TaskController {
     return this.#tellClient === undefined && isCommandRun({ Labels: this.#revision?.serviceLabels });
   }
 
-  get isStopping(): boolean {
-    return this.#mustStop();
-  }
-
   /** A new controller for the same task, in the same state. The caller closes this one. */
   successor(): TaskController {
     const { id } = this.#task;
@@ -225,7 +202,7 @@ export class TaskController {
 
   /** Triggers another step, because something may have changed. */
   kick(cause: string): void {
-    if (this.#mustStop()) this.#abort.abort();
+    if (this.isStopping) this.#abort.abort();
     this.#reconciler.kick(cause);
   }
 
@@ -235,7 +212,7 @@ export class TaskController {
 
   async #step(): Promise<StepOutcome> {
     if (this.#closed) return 'wait';
-    if (this.#mustStop()) return this.#stop();
+    if (this.isStopping) return this.#stop();
     const { state } = this.#status;
     switch (state) {
       case 'new':
@@ -263,7 +240,7 @@ export class TaskController {
     }
   }
 
-  #mustStop(): boolean {
+  get isStopping(): boolean {
     // Stop an `enxame run` that has started but has no client. It lost its client when the agent restarted.
     if (this.#awaitsClient() && taskStateOrder[this.#status.state] > taskStateOrder.ready) return true;
     const { desiredState } = this.#task;
@@ -391,11 +368,9 @@ export class TaskController {
       check: (request) => this.#deps.check(container, listeners, request),
     });
     // A check takes time, and the task may have been told to stop meanwhile.
-    if (wait === undefined) return this.#mustStop() ? 'again' : this.#report('running', 'started');
-    if (waitedMs >= portsNoticeMs && wait.message !== this.#status.message && !this.#closed) {
-      this.#status = { ...this.#status, ...wait };
-      this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
-    }
+    if (wait === undefined) return this.isStopping ? 'again' : this.#report('running', 'started');
+    if (waitedMs >= portsNoticeMs && wait.message !== this.#status.message && !this.#closed)
+      this.#amend(wait);
     return sleep(Math.min(5 + waitedMs / 10, portsPollMsMax), 'again');
   }
 
@@ -434,10 +409,7 @@ export class TaskController {
   #reportUptime(): void {
     const upMs = this.#uptime.ms;
     const open = (this.#task.reportAfterMs ?? []).filter((ms) => ms > (this.#status.upMs ?? 0));
-    if (open.some((ms) => ms <= upMs)) {
-      this.#status = { ...this.#status, upMs };
-      this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
-    }
+    if (open.some((ms) => ms <= upMs)) this.#amend({ upMs });
     const later = open.filter((ms) => ms > upMs);
     this.#uptime.wakeAt(later, () => this.kick('uptime'));
   }
@@ -557,8 +529,12 @@ export class TaskController {
    */
   #reportFault(volumeFault: VolumeFault): void {
     const error = describeFault(volumeFault, this.#deps.node.hostname);
-    if (this.#closed || error === this.#status.error) return;
-    this.#status = { ...this.#status, error, volumeFault };
+    if (!this.#closed && error !== this.#status.error) this.#amend({ error, volumeFault });
+  }
+
+  /** Reports new details of the current state. */
+  #amend(details: Partial<TaskStatus>): void {
+    this.#status = { ...this.#status, ...details };
     this.#deps.report({ taskId: this.#task.id, status: this.#status }, false);
   }
 

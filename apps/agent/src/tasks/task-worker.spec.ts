@@ -1,3 +1,4 @@
+import { containerIdOf } from '#libs/rpc';
 import { eventually } from '#libs/concurrency/testing';
 import { LastResort } from '#libs/faults/testing';
 import type { Image } from '#libs/images';
@@ -22,7 +23,6 @@ import { image, revision, taskOf } from './testing/example-task.js';
 import { memoryPlugins } from './testing/memory-plugins.js';
 import { portsOf, type Program } from './testing/memory-program.js';
 import { MemoryRuntime } from './testing/memory-runtime.js';
-import { containerIdOf } from './task-controller.js';
 import { TaskRecords } from './task-records.js';
 import { TaskWorker } from './task-worker.js';
 

@@ -2,6 +2,7 @@
  * Keeps one controller for each task that is assigned to this node. A task is removed only on the leader's word, so a
  * disconnected node keeps its tasks running.
  */
+import { containerIdOf } from '#libs/rpc';
 import {
   EnxameError,
   isTerminal,
@@ -16,7 +17,7 @@ import type { ContainerRuntime, ContainerState } from '#libs/runtime';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TaskDependencies } from './dependencies.js';
 import { isPluginTask, PluginTask } from './plugin-task.js';
-import { containerIdOf, TaskController } from './task-controller.js';
+import { TaskController } from './task-controller.js';
 import { taskLabel, type TaskRecords } from './task-records.js';
 import { writablePathsOf } from './writable-data.js';
 
@@ -185,11 +186,7 @@ export class TaskWorker {
 
   /** The newest status of every task. */
   reports(): TaskStatusReport[] {
-    const reports: TaskStatusReport[] = [];
-    for (const controller of this.#controllers.values()) {
-      const report = controller.report();
-      if (report) reports.push(report);
-    }
+    const reports = [...this.#controllers.values()].flatMap((controller) => controller.report() ?? []);
     // Until the first assignment arrives, the statuses from the agent's previous run are still valid.
     for (const [taskId, status] of this.#known) reports.push({ taskId, status });
     return reports;
@@ -198,11 +195,10 @@ export class TaskWorker {
   #add(task: TaskItem, revision: RevisionItem | undefined): void {
     const known = this.#known.get(task.id);
     this.#known.delete(task.id);
-    const kept = known ? { known } : {};
     const controller =
       revision !== undefined && isPluginTask(revision)
-        ? new PluginTask(this.#deps, { task, revision, ...kept })
-        : new TaskController(this.#deps, { task, revision, ...kept });
+        ? new PluginTask(this.#deps, { task, revision, known })
+        : new TaskController(this.#deps, { task, revision, known });
     this.#put(task.id, controller);
     controller.start();
   }

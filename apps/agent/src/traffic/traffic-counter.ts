@@ -119,14 +119,14 @@ export class TrafficCounter {
     const isError = status >= 500 || status <= 0;
     // Count at most one period, because the earlier part of a long request was already reported as an open request.
     counts.busyMs += request.count * Math.min(request.durationMs, trafficPeriodsMs.busy);
-    count(entryOf(counts.routes, request.route), isError, latencyMs, request.count);
-    if (isError && !request.isFromTask)
-      add(entryOf(counts.routes, request.route), 'unanswered', request.count);
-    else if (status >= 400 && !isError) add(entryOf(counts.routes, request.route), 'rejected', request.count);
+    const route = entryOf(counts.routes, request.route);
+    count(route, isError, latencyMs, request.count);
+    if (isError && !request.isFromTask) add(route, 'unanswered', request.count);
+    else if (status >= 400 && !isError) add(route, 'rejected', request.count);
     else if (!isError && revisionId === undefined && !request.isFromTask)
-      add(entryOf(counts.routes, request.route), 'redirected', request.count);
-    if (status >= 500 && status !== 503) add(entryOf(counts.routes, request.route), 'faults', request.count);
-    if (status === 499) add(entryOf(counts.routes, request.route), 'abandoned', request.count);
+      add(route, 'redirected', request.count);
+    if (status >= 500 && status !== 503) add(route, 'faults', request.count);
+    if (status === 499) add(route, 'abandoned', request.count);
     if (revisionId === undefined) return;
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
