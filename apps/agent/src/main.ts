@@ -125,7 +125,7 @@ async function main(): Promise<void> {
   });
   const started = agent.start();
   await started;
-  // A slow machine can be busy with the start for long.
+  // Start the watchdog only now, because the start can keep a slow machine busy for a long time.
   startWatchdog(launcherPath, failed);
 }
 

@@ -371,7 +371,7 @@ export class NodeAgent {
    * `onStopping` is called after the wait for longer leases, which has its own limit.
    */
   async stop(onStopping?: () => void): Promise<void> {
-    // First, because this node's manager may be the leader, or needed for the quorum.
+    // Extend the leases before anything stops, because this node's manager may be the leader or needed for the quorum.
     if (this.#ending === undefined)
       await this.#leases
         .beforeRestart()

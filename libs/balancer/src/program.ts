@@ -110,8 +110,8 @@ export interface BalancerProgram {
   /** Mark of replies that must use the machine's own routes, although they go to an address of a container network. */
   outsideMark: number;
   /**
-   * True if open connections may be unmarked, because an earlier version that set no marks ran here before this agent.
-   * Stays true until the agent exits.
+   * True if open connections may be unmarked, as those of containers that have run since format 1 are. Stays true until
+   * the agent exits.
    */
   adoptsConnections?: boolean;
   /** Whether established connections are added to the kernel's flow table. If absent, there is no flow table. */
@@ -169,7 +169,7 @@ export interface Ipv6Program {
   localBackends: readonly string[];
   dataPathPort: number;
   blocksOutside?: boolean;
-  /** The ports of the machine's own node come first. */
+  /** True for a guest node, whose published ports yield to those of the machine's own node. */
   isGuest?: boolean;
   lostBackends?: readonly string[];
 }

@@ -338,8 +338,9 @@ export function masquerade(match: string, { dataPathPort }: Pick<BalancerProgram
 const fromProgram = 'meta skuid >= 0';
 
 /**
- * The priority of packets that a program sends through an overlay. A program needs CAP_NET_RAW or CAP_NET_ADMIN to set one
- * above 6 (socket(7)). Queues treat this one as the default. A mark would not do, because VXLAN routes by it.
+ * The priority of packets that a program sends through an overlay. A program needs CAP_NET_RAW or CAP_NET_ADMIN to set
+ * one above 6 (socket(7)). Queues treat this one as the default. A firewall mark cannot be used instead, because VXLAN
+ * routes by it.
  */
 const throughOverlay = 'e78a:0';
 
@@ -408,8 +409,7 @@ function encryptedAlone(
 /**
  * Routes traffic between the agents and managers of different nodes over encrypted links, so that it needs no open TCP
  * port. The path is chosen when a connection opens: successive SYNs alternate between the link and the direct path
- * until one is answered. A node whose link is broken, or that runs an earlier version, uses the open port if there is
- * one.
+ * until one is answered. A node whose link is broken uses the open port, if there is one.
  */
 function nodesByLinks({ encrypted }: BalancerProgram): string {
   if (encrypted?.links === undefined) return '';

@@ -49,7 +49,7 @@ async function serve(connection: Duplex, open: () => Promise<Target>): Promise<v
     output: input,
     onMessage(message) {
       if (message.type === 'end') input.end();
-      // The process may have exited, or have no terminal.
+      // Ignore a failed resize: the process may have exited, or have no terminal.
       if (message.type === 'resize') target?.resize?.(message).catch(() => undefined);
     },
   });
@@ -58,7 +58,7 @@ async function serve(connection: Duplex, open: () => Promise<Target>): Promise<v
   try {
     target = await open();
     const { stdin, stdout, stderr, exited } = target;
-    // A program that has closed its input may still have output.
+    // If the program closes its input, discard the rest and carry on, because it may still have output.
     input.pipe(stdin).on('error', () => input.resume());
     [exit] = await Promise.all([
       exited,

@@ -27,7 +27,7 @@ export class RunningCommands {
       mkdirSync(this.#directory, { recursive: true });
       writeFileSync(file, identityOf(pid));
     } catch {
-      // A full disk must not keep anyone from running the command that frees it.
+      // Run the command without the file, because it may be the one that frees a full disk.
     }
     try {
       if (!(await hasExited)) await family.end(this.#graceMs);

@@ -149,7 +149,8 @@ async function connectToPort(
       await sleep(100, undefined, { signal: clientGone });
       continue;
     }
-    // A reset tells the server that the data it has received is incomplete.
+    // If the client left before it finished sending, reset the connection, so that the server knows its data is
+    // incomplete.
     void untilAborted(clientGone).then(() =>
       socket.destroyed || socket.writableEnded ? socket.destroy() : socket.resetAndDestroy(),
     );

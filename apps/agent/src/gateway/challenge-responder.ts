@@ -32,7 +32,7 @@ export class ChallengeResponder {
           else done(null, createSecureContext({ cert: challenge.pem, key: challenge.pem }));
         },
       },
-      // The handshake is the whole answer.
+      // Close the connection at once, because the CA needs only the handshake.
       (socket) => socket.on('error', () => socket.destroy()).end(),
     );
     for (const server of [this.http, this.tls]) {

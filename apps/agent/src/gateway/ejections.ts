@@ -38,7 +38,7 @@ export class Ejections {
     if (record.failures < failuresMax) return undefined;
     const group = groupsOf(service).find((tasks) => tasks.includes(taskId)) ?? [];
     const ejected = this.#ejectedAmong(group, nowMs);
-    // If all tasks fail, the cause is elsewhere, and an ejected one may be the first or the only one to recover.
+    // If all tasks fail, readmit the ejected ones: the cause is elsewhere, and one of them may be the first to recover.
     if (group.every((id) => (this.#tasks.get(id)?.failures ?? 0) >= failuresMax || ejected.includes(id))) {
       for (const id of ejected) this.#tasks.set(id, neverEjected(failuresMax));
       return ejected.length > 0 ? 'readmitted' : undefined;
@@ -72,7 +72,7 @@ export class Ejections {
 
 /**
  * While traffic is split, each side is counted separately, because ejecting a whole canary would hide its errors from
- * the rollout. A version that is known to fail has nothing to hide.
+ * the rollout. Once the new version is known to fail, both sides form one group.
  */
 function groupsOf({ endpoints, traffic }: EndpointsItem): TaskId[][] {
   const canary = traffic?.isFailing ? undefined : traffic?.revisionId;

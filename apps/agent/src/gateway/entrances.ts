@@ -1,4 +1,7 @@
-/** The ways by which a gateway reaches a service: each route, and each port that forward auth asks. Pure. */
+/**
+ * A service's entrances are the ways in which a gateway reaches it: each route, and each port used for forward auth.
+ * Pure.
+ */
 import { targetFor, type ForwardAuth, type GatewayEndpoint } from '#libs/gateway';
 import { memoized, type ServiceId } from '#libs/model';
 import type { GatewayAssignment } from './assignment.js';
@@ -17,7 +20,7 @@ function portOf({ address }: ForwardAuth): number {
   return Number(port) || (protocol === 'https:' ? 443 : 80);
 }
 
-/** The name has a space, so no route has it. */
+/** The name contains a space, so that it cannot collide with a route's name. */
 export function authEntrance(auth: ForwardAuth): string {
   return `auth ${portOf(auth)}`;
 }

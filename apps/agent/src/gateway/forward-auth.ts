@@ -133,7 +133,7 @@ export class ForwardAuthClient {
   }
 }
 
-/** A task on the host network is reached like any other machine. */
+/** Undefined for a task on the host network, which is reached from the default address like any other machine. */
 export function sourceFor({ isOnHost }: GatewayEndpoint, source: string): string | undefined {
   return isOnHost ? undefined : source;
 }

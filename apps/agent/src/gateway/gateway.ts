@@ -287,7 +287,7 @@ export class Gateway {
     try {
       if (!mustWait()) return await this.#forwardAuth.ask(auth, check);
     } catch (error) {
-      // The replacement may have begun during the question.
+      // Hold the request if a replacement began while the auth server was being asked.
       if (!mustWait()) throw error;
     }
     const verdict = await this.#hold(serviceId, authEntrance(auth), check, gone);

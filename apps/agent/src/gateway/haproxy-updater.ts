@@ -114,7 +114,7 @@ export class HaproxyUpdater {
 
   async #fallBack(loaded: Configuration, wanted: Configuration): Promise<void> {
     const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
-    // The caller reports the first failure, which says more than this one would.
+    // Ignore a failure here, because the caller reports the first one, which says more.
     if (!this.#haproxy.isRunning) return this.#load(fallback).catch(() => undefined);
     // Some of these commands may have been sent already, but commands that change servers are safe to repeat.
     await this.#send(planCommands(loaded, fallback, this.#retired));
@@ -133,7 +133,8 @@ export class HaproxyUpdater {
     } catch (error) {
       if (error instanceof RefusedConfiguration)
         this.#refused = { key, error, retryAtMs: startedAtMs + refusedRetryMs };
-      // The master may still carry out an unanswered reload, so the worker's configuration is unknown.
+      // Reload again next time: the master may still carry out the unanswered reload, so the worker's configuration is
+      // unknown.
       else this.#needsReload = true;
       throw error;
     }

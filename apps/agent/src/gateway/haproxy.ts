@@ -103,8 +103,8 @@ export class Haproxy {
   }
 
   /**
-   * Returns a watch that kills HAProxy if its newest worker hangs. A worker serves without its master, so a silent
-   * master is a reason to cut connections only when it keeps a change from the worker.
+   * Returns a watch that kills HAProxy if its newest worker hangs. A worker keeps serving without its master, so the
+   * master is watched only while it has not answered a reload.
    */
   hangWatch(killed: () => void): HangWatch {
     return new HangWatch({

@@ -1,4 +1,4 @@
-/** Knows for how long name servers' caches may still send visitors to this node. */
+/** Tracks how long DNS caches may still send visitors to this node. */
 import type { Log } from '#libs/log';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GatewayAssignment } from './assignment.js';

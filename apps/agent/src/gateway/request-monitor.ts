@@ -103,7 +103,8 @@ export class RequestMonitor {
       this.#failed(service, taskId, count);
       const { endpoints, name: serviceName } = service;
       const revisionId = endpoints.find((each) => each.taskId === taskId)?.revisionId;
-      // Otherwise the old tasks would hide a version that drops every connection. The log names a canary's failures.
+      // During an update, count retries against the task's revision, or the old tasks would hide a version that drops
+      // every connection. Skip a canary, whose failures are counted from the log.
       if (revisionId && !service.traffic && endpoints.some((each) => each.revisionId !== revisionId))
         traffic.recordRetry({ serviceId, serviceName, revisionId, latencyMs: 0 }, count);
     }

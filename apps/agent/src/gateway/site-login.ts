@@ -50,7 +50,7 @@ export async function judgeVisitor(
   const [, original, ticket] = returned.exec(target) ?? [];
   if (ticket !== undefined) {
     const claims = await verified(ticket);
-    // Another redirect to the login would never end in a browser that refuses cookies.
+    // Refuse a bad ticket instead of redirecting to the login, which would loop in a browser that refuses cookies.
     return claims
       ? redirect(origin + original, cookieOf(secret, claims, ticket))
       : refusal(
@@ -62,7 +62,7 @@ export async function judgeVisitor(
   if (claims && cookie === cookieOf(secret, claims, kept))
     return principalsOf(claims).some((each) => allowed.includes(each))
       ? { isAllowed: true }
-      : // The next visit logs in again, and so gets the user's present groups.
+      : // Reset the cookie, so that the next visit logs in again and gets the user's current groups.
         refusal(403, `${claims.sub} may not visit this site.`, secret);
   if (method !== 'GET' || !header('accept').includes('text/html'))
     return refusal(401, 'This site needs a login.');

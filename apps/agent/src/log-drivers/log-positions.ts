@@ -26,7 +26,7 @@ export class LogPositions {
     try {
       return JSON.parse(readFileSync(this.#file, 'utf8')) as Record<string, string>;
     } catch (error) {
-      // Without the file, lines that are still in the logs are sent once more.
+      // Start without positions. Lines that are still in the logs are then sent again.
       if (!isMissing(error)) this.#log(error);
       return {};
     }

@@ -148,7 +148,7 @@ export class Scan {
         if (this.#isCancelled) return;
       }
     } catch (error) {
-      // A missing file has just expired.
+      // Ignore a missing file, which has just expired.
       if (!isMissing(error))
         this.#fault = `cannot read a log file of task ${taskId}: ${describeError(error)}`;
     }

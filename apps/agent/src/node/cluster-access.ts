@@ -71,11 +71,14 @@ export class ClusterAccess
         copiesWanted(reference: string): number;
       }
     | undefined;
-  /** True only if the node is in no cluster, which a missing `session` does not show. */
+  /**
+   * True if the node is in no cluster. A missing `session` is not enough, because a starting or locked member has none
+   * either.
+   */
   isAlone = (): boolean => false;
   /** The other managers, if this node is one. */
   fellowManagers = (): ManagerPeer[] => [];
-  /** Has the links to the other nodes tested soon. */
+  /** Schedules an early test of the links to the other nodes. */
   suspectLinks: (() => void) | undefined;
   /** The credentials that this node presents when it calls another node. */
   identity?: Record<'keyPem' | 'certificatePem' | 'rootCertificatePem', string>;

@@ -33,7 +33,8 @@ export async function checkContainer(
   const listener = listeners.find(
     (each) => each.port === port && !each.isLoopback && each.address !== onlyIpv6,
   );
-  // An external runtime may hide its sockets. On the host's network, the port may be another program's.
+  // Without a visible listener, connect only if an external runtime may be hiding its sockets. Never do so on the
+  // host's network, where the port may be another program's.
   if (listener === undefined && (runtime === undefined || isOnHost))
     return { passes: false, text: `GET ${path} found port ${port} closed` };
   const host = listener?.address ?? (isOnHost ? '127.0.0.1' : network.interfaces[0]?.address);
@@ -77,7 +78,7 @@ async function statusFrom(socket: Socket, { protocol, host, port, path }: CheckR
     );
   const connection = tls ?? socket;
   const authority = host || `localhost:${port}`;
-  // A site that insists on HTTPS would otherwise redirect before it does any work.
+  // Send X-Forwarded-Proto, or a site that insists on HTTPS would redirect before it does any work.
   const headers = {
     'user-agent': 'enxame-check',
     accept: '*/*',

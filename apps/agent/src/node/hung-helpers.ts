@@ -1,4 +1,4 @@
-/** Remembers when helper processes were killed because they hung. The cluster makes events of that. */
+/** Records when helper processes were killed because they hung, so that the cluster can report it as events. */
 import type { Log } from '#libs/log';
 import type { NodeDescription } from '#libs/model';
 

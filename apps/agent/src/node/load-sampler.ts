@@ -69,7 +69,7 @@ export class LoadSampler {
         const load = (report[taskId] = this.#measure(container, taskId, cpu));
         if (request.url !== undefined) questions.push(this.#ask(container, request.url, load));
       } catch (error) {
-        // The container exited while it was being read.
+        // Skip a container that exited while it was being read.
         log('debug', 'cannot measure the load of a task', { task: taskId, error });
       }
       await nextTurn();

@@ -167,7 +167,7 @@ export class ManagerProcess {
     try {
       writeFileSync(this.#pidFile, `${child.pid}\n`, { mode: 0o600 });
     } catch (error) {
-      // Nothing could find or stop this process later.
+      // Kill the process, because without its PID file nothing could find or stop it later.
       child.kill('SIGKILL');
       throw error;
     }

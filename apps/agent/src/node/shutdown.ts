@@ -35,7 +35,10 @@ export async function stopAllContainers(
   return stopped;
 }
 
-/** A standby cannot take over while its volumes have a user that the leader does not stop. */
+/**
+ * Stops the containers that use these volumes and that the leader would not stop, because a standby cannot take over
+ * while they run.
+ */
 export async function stopPlainUsersOf(
   volumes: readonly string[],
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,

@@ -41,7 +41,7 @@ export function suspectsOf(
   settings: MachineSettings,
   dataRoot: string,
 ): Suspects {
-  // That step writes to a tmpfs, so the disk is not what is full.
+  // That step writes to a tmpfs, so blame the size of /dev/shm and not the disk.
   if (step === 'shared-memory' && /no space/i.test(error))
     return [
       {

@@ -390,7 +390,7 @@ export class ClusterConnection {
     });
   }
 
-  /** Has the leader drain this node as for a poweroff, although it only leaves the cluster, or ends that drain. */
+  /** Asks the leader to drain this node before it leaves the cluster, as for a poweroff. False cancels the drain. */
   setLeaving(isLeaving: boolean): void {
     if (isLeaving !== this.#isLeaving) this.#session.announceStop(isLeaving ? 'poweroff' : undefined);
     this.#isLeaving = isLeaving;

@@ -10,7 +10,7 @@ export interface Consumer {
   /** The consumer's name in log messages. */
   name: string;
   kinds: readonly AssignmentKind[];
-  /** Its failure does not hold up the acknowledgement, for which updates on all nodes wait. */
+  /** If it fails, the generation is still acknowledged, because updates on all nodes wait for that. */
   sendsNoTraffic?: true;
   /**
    * Called after every change to one of `kinds`, even while an earlier call is running. If it rejects, it is retried.

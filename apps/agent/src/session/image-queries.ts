@@ -136,7 +136,7 @@ export function imageListOf(store: Pick<ImageStore, 'list' | 'heldTags'>): sessi
     tags: [...store.heldTags()].map(([reference, tag]) => ({
       ...tag,
       reference,
-      // Images may claim to be from before 1970.
+      // Clamp the time to 0, because an image may claim to be from before 1970.
       namedAtMs: Math.max(0, Math.floor(tag.namedAtMs)),
       isManager: false,
     })),

@@ -38,7 +38,7 @@ const otherCluster =
   'the manager and this node belong to different copies of the cluster (restoring a backup created a second copy). This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
-/** A late answer from a busy leader still extends the lease. */
+/** The wait is long, because a late answer from a busy leader still extends the lease. */
 const renewalWaitMs = 10_000;
 const registerTimeoutMs = 5_000;
 /**
@@ -51,7 +51,7 @@ const missedPeriodsMax = 3;
 const silenceMsMin = 6_000;
 const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
-/** When the way to the leader is tested: while it owes an answer, and while a relay works. */
+/** How soon to test the path to the leader again: while it has not answered, and while the session is relayed. */
 const reviewAfterMs = { silent: 1_500, relayed: 15_000 };
 const farewellWaitMs = 1_000;
 
@@ -354,7 +354,10 @@ export class SessionClient implements LeaderSession {
     this.#options.managers.sendTo(leader);
   }
 
-  /** Looks for another way long before the watchdog ends the session, because the leader has given up by then. */
+  /**
+   * Looks for another path to the leader well before the watchdog ends the session, because by then the leader has
+   * given up on this node.
+   */
   #reviewLater(): void {
     const review = async (): Promise<void> => {
       const [leader, wasRelayed] = [this.#leader, this.#isRelayed];
@@ -362,7 +365,7 @@ export class SessionClient implements LeaderSession {
       if (!this.#started || leader === undefined || !(isSilent() || isDue)) return;
       this.#reviewedAtMs = performance.now();
       if (!(await this.#relay.review(leader)) || !this.#started || leader !== this.#leader) return;
-      // The direct way was only slow.
+      // The leader has answered meanwhile, so keep the direct connection.
       if (!wasRelayed && !isSilent()) return this.#relay.close();
       this.#options.log('warn', 'connecting to the leader in another way', {
         leader,

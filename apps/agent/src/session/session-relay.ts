@@ -41,7 +41,7 @@ export class SessionRelay {
     return this.#used?.leader === address ? `unix:${this.#options.relaySocket}` : address;
   }
 
-  /** Returns true if the leader can be reached in another way than before. The direct way comes first. */
+  /** Chooses the path to the leader, preferring a direct connection. Returns true if the path has changed. */
   async review(leader: string): Promise<boolean> {
     const { managers, identity, address: own, relaySocket } = this.#options;
     const { nodeId: self, role } = identity().identity;
@@ -56,7 +56,7 @@ export class SessionRelay {
     }
     const candidates = managers.peers
       .filter(({ nodeId, address, enginePort }) => enginePort && nodeId !== self && address !== leader)
-      // The leader would take such a manager for this node's router.
+      // Skip a manager whose address the leader would mistake for this node's NAT router.
       .filter(({ address }) => siteOf(own, splitHostPort(address).host) === undefined);
     const opened = await Promise.all(candidates.map((via) => opens(this.#open({ leader, via }))));
     const usable = candidates.filter((_, at) => opened[at]);

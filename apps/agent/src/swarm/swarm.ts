@@ -67,7 +67,10 @@ export interface SwarmOptions {
 
 /** Docker's timeout for `swarm init` and `join`. The join continues in the background after it. */
 const readyWaitMs = 20_000;
-/** A new cluster depends on no other machine: if its manager has not failed, the machine is only slow. */
+/**
+ * The extra wait for `swarm init`. It depends on no other machine, so unless the manager has failed, this one is just
+ * slow.
+ */
 const slowInitWaitMs = 160_000;
 const unreachableWaitMs = 5_000;
 const addressWatchMs = 2_000;
@@ -296,7 +299,8 @@ export class Swarm {
         const warning = leaveWarning(await this.#options.managerApi.countManagers());
         throw new EnxameError('not-manager', warning + volumesWarning(this.#options.leavingVolumes()));
       }
-      // First, because a demotion that leaves two managers ends the automatic failover.
+      // Hand over the volumes before resigning, because a demotion that leaves two managers ends the automatic
+      // failover.
       await this.#options.handOverVolumes(force);
       if (role === 'manager' && state === 'active') await this.#options.managerApi.resign(this.status());
       await this.#leave();
@@ -426,7 +430,7 @@ export class Swarm {
     const { manager } = this.#options;
     const { state, role } = this.status();
     if (role !== 'manager') throw new EnxameError('not-manager', notManager);
-    // A locked manager could only start the new cluster after an unlock, perhaps days later.
+    // Refuse a locked manager, which would start the new cluster only after an unlock, perhaps days later.
     if (state === 'locked') throw new EnxameError('not-manager', swarmLocked);
     const { membership, restoredAtMs, address: addressBefore, dataPathAddress: dataPathBefore } = this.#state;
     const place = this.#clusterAddress(request, addressBefore);
@@ -442,7 +446,7 @@ export class Swarm {
 }
 
 async function withDeadline(work: Promise<void>, waitMs: number): Promise<void> {
-  // A failure after the deadline shows in the node's status.
+  // A failure after the deadline is not thrown. It shows in the node's status.
   const isLate = await Promise.race([work, sleep(waitMs, true, { ref: false })]);
   if (isLate) throw new StillJoining('unavailable', joinGoesOn);
 }

@@ -176,18 +176,23 @@ function hostConfigOf(
     SecurityOpt: securityOptionsOf(spec),
   };
   const whole = withLabel(own, spec.Labels?.[hostConfigLabel]);
-  // Without a type, the node's default driver would apply, which may send too.
+  // An empty type counts as sending, because the node's default driver would apply.
   const maySend = !['json-file', 'local', 'none'].includes(whole.LogConfig?.Type ?? '');
   return blocksOutside && maySend ? { ...whole, LogConfig: { Type: 'json-file' } } : whole;
 }
 
-/** The virtual IP has no task until this one is healthy, and no program can listen on it. */
+/**
+ * Maps the service's own names to the task's addresses, because the virtual IP has no task until this one is healthy,
+ * and no program can listen on it.
+ */
 function ownHostsOf({ networks }: TaskItem, { serviceLabels: Labels }: RevisionItem): string[] {
   const { ownNames = [] } = settingsOf({ Labels }).compose;
   return ownNames.flatMap((name) => networks.map(({ address }) => `${name}:${address}`));
 }
 
-/** Other reserved devices are not attached, because any deployer may reserve them. */
+/**
+ * Attaches the task's reserved GPUs. Other reserved devices are not attached, because any deployer may reserve them.
+ */
 function reservedGpusOf({ genericResources }: TaskItem): HostConfigDto {
   const DeviceIDs = [genericResources?.['gpu']]
     .flat()

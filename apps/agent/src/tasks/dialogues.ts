@@ -16,7 +16,10 @@ interface Sample extends ServerSocket {
   exchanges: number;
 }
 
-/** Requests may be further apart than samples. A pause after a single exchange may be that of a slow download. */
+/**
+ * A connection stays a dialogue through a pause, because requests may be further apart than samples. It needs two
+ * exchanges first, because a pause after one may be a slow download.
+ */
 function sampleOf(socket: ServerSocket, before: Sample | undefined): Sample {
   if (before === undefined) return { ...socket, talks: false, exchanges: 0 };
   const [hasReceived, hasSent] = [socket.received > before.received, socket.sent > before.sent];

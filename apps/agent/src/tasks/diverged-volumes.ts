@@ -24,7 +24,7 @@ export async function setDivergedAside(
   const diverged = own.filter(
     ({ name, createdByMs }) => (volumes.get(name)?.createdAtMs ?? Infinity) <= createdByMs,
   );
-  // Their disk may be mounted later.
+  // Set missing volumes aside too, because their disk may be mounted later.
   for (const { name, keptAs, createdByMs } of own)
     if (volumes.get(name) === undefined) await volumes.setAside(name, keptAs, createdByMs);
   if (diverged.length === 0) return;
@@ -36,9 +36,9 @@ export async function setDivergedAside(
         .filter(({ phase, config }) => phase === 'running' && reachesAny(config, names))
         .map(({ config }) => runtime.stop(config.id, { signal: 'SIGKILL', graceMs: 0 })),
     );
-  // Without the seal, a supervisor would start them again.
+  // Seal the volumes too, or a supervisor would start the containers again.
   await Promise.all([killUsers(), ...names.map((name) => setSealed(volumes.get(name)!, true))]);
-  // One volume that cannot be renamed must not keep the others' names.
+  // Collect the errors, so that one volume that cannot be renamed does not stop the others.
   const errors: unknown[] = [];
   for (const { name, keptAs, createdByMs } of diverged)
     if (await volumes.setAside(name, keptAs, createdByMs).catch((error: unknown) => void errors.push(error)))
@@ -46,7 +46,7 @@ export async function setDivergedAside(
         volume: name,
         keptAs,
       });
-  // A start may have been past its last check.
+  // Kill again, because a container that was starting may have passed its last check before the seal.
   await killUsers();
   if (errors.length > 0) throw errors[0];
 }

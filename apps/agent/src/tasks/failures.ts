@@ -43,8 +43,9 @@ export function errorOfExit(
 }
 
 /**
- * For a program that has exited with code 0. Without a restart policy, `enxame.restart` may take that to mean that it is done,
- * which it is not if it was told to stop, or if the machine went down before the agent saw the exit.
+ * Returns true if a program that exited with code 0 had not finished: it was told to stop, or the machine went down
+ * before the agent saw the exit. This matters only without a restart policy, where `enxame.restart` may treat code 0 as
+ * done.
  */
 export function wasInterrupted(
   { exit, wasStopped }: Pick<ContainerState, 'exit' | 'wasStopped'>,
@@ -62,6 +63,6 @@ export function failureOfExit(exit: ContainerExit | undefined): TaskFailure | un
   const { exitCode, lostBy, error, oomKilled } = exit;
   if (lostBy)
     return { kind: lostBy === 'machine restarted' ? 'machine-restart' : 'container-lost', exitCode };
-  // A stored exit may have its cause only in the error text. Such an exit is not classified.
+  // Leave an exit with an error text unclassified, because a stored exit may have its cause only there.
   return error ? undefined : { kind: oomKilled ? 'out-of-memory' : 'exit', exitCode };
 }

@@ -14,7 +14,7 @@ import type { TaskDependencies } from './dependencies.js';
 const keys = { postStart: 'post_start', preStop: 'pre_stop' } as const;
 const outputLengthMax = 2_000;
 
-/** A command of `enxame run` has its service's variables, but is not that service. */
+/** Returns no hooks for a command of `enxame run`, which only inherits its service's variables. */
 export function hooksOf(revision: RevisionItem | undefined, stage: HookStage): TaskHook[] {
   if (revision === undefined || isCommandRun({ Labels: revision.serviceLabels })) return [];
   return hooksIn(revision.taskTemplate.ContainerSpec?.Env, stage);

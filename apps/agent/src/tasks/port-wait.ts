@@ -1,4 +1,4 @@
-/** Decides when a starting task may take connections. It never fails a task: only a rollout judges. Pure. */
+/** Decides when a starting task may take connections. It never fails a task, which is left to the rollout. Pure. */
 import {
   anyPort,
   reachablePorts,
@@ -66,7 +66,7 @@ export class PortWait {
   /** Returns what the task waits for, or undefined if it may run. */
   async look(look: Look): Promise<Wait | undefined> {
     const { check } = this.#ports;
-    // A task that has been checked stays with its check, so that a port which comes and goes gains no time.
+    // After the first check, stop looking at the ports, so that one that opens and closes cannot extend the wait.
     const closed = this.#hidesSockets || (check && this.#lastCheck) ? [] : this.#closedPorts(look);
     if (closed.length > 0) return { message: `${waitingForPorts} ${named(closed)}`, portWait: {} };
     return check && this.#awaitCheck(check, look);
@@ -79,7 +79,7 @@ export class PortWait {
     const required = requiredPorts.filter(isClosed);
     if (required.length > 0) return waitedMs < (failsAfterMs || waitMsMax.unjudged) ? required : [];
     this.#listensSinceMs ??= waitedMs;
-    // A check of either kind says better than these ports whether the program is ready.
+    // Do not wait for the other ports if a health check or `enxame.check` shows whether the program is ready.
     const isOver = this.#isHealthy || check || waitedMs - this.#listensSinceMs >= waitMsMax.otherPorts;
     return isOver ? [] : otherPorts.filter(isClosed);
   }
@@ -89,7 +89,8 @@ export class PortWait {
     const isOpen = this.#hidesSockets || reachablePorts(listeners).includes(request.port);
     if (this.#lastCheck ? waitedMs - this.#lastCheck.atMs >= checkEveryMs : isOpen)
       this.#lastCheck = { ...(await look.check(request)), atMs: waitedMs };
-    // A proven version that fails its check may still serve more than no task at all.
+    // In the end, let a proven version run despite its failing check if no other task serves, because that is better
+    // than none.
     const givesUp = !this.#ports.mustPass && !othersServe && waitedMs >= waitMsMax.unjudged;
     if (this.hasPassed || givesUp) return undefined;
     const message = `${waitingForPorts} port ${request.port}`;

@@ -79,11 +79,12 @@ export class ServiceVolumes {
 
   async findFault(task: TaskItem, earlier: VolumeFault | undefined): Promise<VolumeFault | undefined> {
     const { volumes } = this.#options;
-    // The user has given up the data, and with it any disk that it was on.
+    // Stop waiting for the disk of a volume whose data the user has given up.
     for (const { name, mustExist } of task.guardedVolumes ?? [])
       if (!mustExist) await volumes.acceptWithoutDisks(name);
     const fault = await findVolumeFault(this.#options, task.guardedVolumes ?? [], earlier);
-    // An earlier choice does not cover a new loss. The note cannot be written if its directory is gone too.
+    // On a new fault, clear the user's earlier choice, which does not cover it. Ignore a failure, because the note's
+    // directory may be gone too.
     if (fault && !earlier && volumes.get(fault.volume)?.notes?.isChosen)
       await volumes.note(fault.volume, { isChosen: undefined }).catch(() => undefined);
     return fault;
@@ -98,8 +99,9 @@ export class ServiceVolumes {
   }
 
   /**
-   * `create` makes the task's container. It gets the names of the anonymous volumes that earlier tasks of the replica have
-   * left here, by mount target. Two tasks at once would each get a new volume, and the replica might keep the unused one.
+   * `create` makes the task's container. It gets the names of the anonymous volumes that earlier tasks of the replica
+   * have left here, by mount target. A replica's tasks are created one at a time, or each would get a new volume and
+   * the replica might keep the unused one.
    */
   inherit(task: TaskItem, create: (volumes: Map<string, string>) => Promise<unknown>): Promise<void> {
     const run = async (): Promise<void> => {
@@ -181,7 +183,10 @@ export class ServiceVolumes {
     return this.#adoption;
   }
 
-  /** Stored notes may give a replica the volume of a task that never started, instead of the one that it writes to. */
+  /**
+   * Releases a volume that stored notes give to the replica although its task never started, so that the replica can
+   * claim the one that it writes to.
+   */
   async #releaseUnused(task: TaskItem): Promise<void> {
     const { volumes, runtime } = this.#options;
     for (const { name, target } of this.#anonymousOf(runtime.get(containerIdOf(task.id)))) {
@@ -217,7 +222,8 @@ export class ServiceVolumes {
     const move = item?.move;
     // Record each move only once, so that it does not override a user's later choice to use the old copy.
     if (move?.from !== nodeId || move.id === notes?.leftBy) return;
-    // A volume that has arrived since then is no old copy, even if the clock was set back.
+    // Skip a volume that arrived after the move, which is not the old copy. Compare exactly, because the clock may have
+    // been set back.
     const source = this.#sources.get(name);
     if (source?.moveId !== move.id || source.createdAtMs !== createdAtMs) return;
     const note = { leftBy: move.id, movedTo: move.to };
@@ -233,7 +239,7 @@ export class ServiceVolumes {
     if (owner === undefined || owners.has(owner) || pinned.has(name)) return;
     for (const { serviceId } of tasks.values()) if (serviceId === owner) return;
     await this.#options.volumes.remove(name).catch((error: unknown) => {
-      // A container still has the volume, or the user has removed it.
+      // Ignore a volume that a container still has, or that the user has removed.
       if (!isEnxameError(error) || (error.code !== 'conflict' && error.code !== 'not-found')) throw error;
     });
   }

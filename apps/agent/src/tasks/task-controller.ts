@@ -257,7 +257,7 @@ export class TaskController {
         signal: this.#abort.signal,
         waitsFor: (fault) => this.#reportFault(fault),
       });
-      // Until the stack's own `db` exists, that name could lead to another stack.
+      // Wait until the rest of the stack is deployed. Until then, a name such as `db` could lead to another stack.
       while (this.#deps.network.isAheadOfStack(this.#containerId))
         await sleep(stackPollMs, undefined, { signal: this.#abort.signal });
     } catch (error) {
@@ -280,7 +280,7 @@ export class TaskController {
     if (!container) return this.#report('failed', failedAtStart, gone);
     if (container.phase === 'created') {
       if (this.#deps.isBlocked(this.#task, container)) return 'wait';
-      // Waiting for the lease uses up no restart attempt.
+      // Wait for the lease instead of failing, so that no restart attempt is used up.
       if (this.#deps.endedLeaseOf?.(container) !== undefined) return sleep(leaseCheckMs, 'again');
       // Routes and DNS names must be ready before the container's first connection. A stop cancels this wait.
       const until =
@@ -353,13 +353,13 @@ export class TaskController {
     const ask = () => this.#deps.awaitedPorts(this.#task.id, another === undefined ? exposedPort : undefined);
     if (this.#portWait === undefined) {
       const ports = await ask();
-      // Without a leader, nobody would hear that the task runs, so asking again delays nothing.
+      // Without a leader, ask again later. That delays nothing, because nobody would hear that the task runs.
       if (ports === undefined) return sleep(portsPollMsMax, 'again');
       this.#portWait = new PortWait(ports, container);
       return 'again';
     }
     await this.#portWait.refresh(waitedMs, ask);
-    // The process may have exited, which the next step sees.
+    // Ignore a failure: the process may have exited, which the next step sees.
     const listeners = seenByClients(await this.#deps.listenersOf(container).catch(() => []), this.#task);
     const wait = await this.#portWait.look({
       listeners,
@@ -367,7 +367,7 @@ export class TaskController {
       othersServe: (this.#deps.balanceOf(this.#task.serviceId)?.endpoints.length ?? 0) > 0,
       check: (request) => this.#deps.check(container, listeners, request),
     });
-    // A check takes time, and the task may have been told to stop meanwhile.
+    // Do not report `running` if the task was told to stop during the check.
     if (wait === undefined) return this.isStopping ? 'again' : this.#report('running', 'started');
     if (waitedMs >= portsNoticeMs && wait.message !== this.#status.message && !this.#closed)
       this.#amend(wait);

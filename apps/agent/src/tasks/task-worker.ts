@@ -62,7 +62,7 @@ export class TaskWorker {
   start(): void {
     const { runtime, plugins, records, volumes } = this.#options;
     for (const { taskId, status } of records.load()) {
-      // A stored status may lack the fields about anonymous volumes.
+      // Fill in the fields about anonymous volumes, which a stored status may lack.
       if (status.container)
         Object.assign(status.container, volumes.anonymousStatusOf(runtime.get(containerIdOf(taskId))));
       this.#known.set(taskId, status);
@@ -87,7 +87,7 @@ export class TaskWorker {
 
   /** Running tasks that nobody has asked to stop. */
   countServing(): number {
-    // An agent that has not reached a leader since it started has containers, but no controllers for them.
+    // Count containers and not controllers, because an agent that has not yet reached a leader has no controllers.
     return this.#options.runtime.list().filter(({ phase, config }) => {
       if (phase !== 'running' || !(taskLabel in config.labels)) return false;
       const task = this.#byContainer.get(config.id);
@@ -138,7 +138,7 @@ export class TaskWorker {
   }): void {
     if (this.#isClosed) return;
     if (this.#isEvicting) {
-      // A handover of volumes waits for the end of a task that was on its way here.
+      // Shut down newly assigned tasks at once, because a handover of volumes waits for them to end.
       for (const task of assignment.tasks.values()) {
         const revision = assignment.revisions.get(task.revisionId);
         if (!this.#controllers.has(task.id) && !(revision && isPluginTask(revision)))
@@ -241,7 +241,8 @@ export class TaskWorker {
     const isBlocked = this.#containerTasks().some((other) => {
       const earlier = this.#options.runtime.get(other.containerId);
       if (earlier?.phase !== 'running') return false;
-      // The leader orders writers only if it knows them, and may have forgotten a task while this node was down.
+      // Wait for a removed task that writes the same data. The leader may have forgotten it while this node was down,
+      // and then does not order the two.
       if (other.isRemoved && writablePathsOf(earlier).some((path) => paths.includes(path))) return true;
       return isOnHost && earlier.config.network.mode === 'host' && isGivingWay(other, task);
     });

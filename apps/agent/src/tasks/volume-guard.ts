@@ -22,13 +22,14 @@ export async function findVolumeFault(
     if (movedTo !== undefined) return { volume: name, movedTo };
     if (!mustExist) continue;
     if (volume === undefined || (await lacksItsData(volume))) return { volume: name };
-    // Without the volumes' disk, a stray command may have created another volume of that name.
+    // While the volumes' disk is missing, distrust a volume without records, because a stray command may have created
+    // it under that name.
     const isKnown =
       volume.moveId ?? volume.notes?.images ?? volume.notes?.isChosen ?? volume.driver ?? volume.options;
     if (!isKnown && (await volumes.whyNoDisk()) !== undefined) return { volume: name };
     const hasReappeared = earlier?.volume === name && earlier.movedTo === undefined;
     if (!hasReappeared || (volume.driver ?? volume.options) !== undefined) continue;
-    // If a user is copying the data back, the task must not start on a partial copy.
+    // Keep waiting while a user may be copying the data back, so that the task does not start on a partial copy.
     const isBeingFilled = runtime
       .list()
       .some(

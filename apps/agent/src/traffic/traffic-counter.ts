@@ -131,7 +131,7 @@ export class TrafficCounter {
     const revision = entryOf(counts.revisions, revisionId);
     count(revision, isError, latencyMs, request.count);
     if (status === 499) add(revision, 'abandoned', request.count);
-    // 401 and 429 count too: a wrong key or limit turns all visitors away.
+    // Count every 4xx, including 401 and 429, because a wrong key or limit turns all visitors away.
     else if (request.isFromTask && status >= 400 && !isError) add(revision, 'missing', request.count);
   }
 

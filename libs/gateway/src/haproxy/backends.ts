@@ -31,7 +31,7 @@ export const keyHeader = 'enxame-key';
 /** Added to a route's name in `mapFiles.picks` for that key. */
 export const keyMark = '.key';
 
-/** Nobody without access to the API can know it, because a revision's ID is random. */
+/** The key is secret from anyone without API access, because a revision's ID is random. */
 export const rolloutKeyOf = (revisionId: string): string => digest(['rollout', revisionId]);
 
 /**
@@ -90,7 +90,7 @@ function targetLines(target: Target): (string | false | undefined)[] {
     ...errorRules(503, '{ nbsrv eq 0 }'),
     target.splits &&
       `http-after-response add-header set-cookie ${word(cookie)} if { var(txn.drawn) -m found }`,
-    // A cache would give the version that a tester has chosen to everybody.
+    // Forbid caching, or a cache would give everybody the version that a tester has chosen.
     target.splits && 'http-after-response set-header cache-control no-store if { var(txn.chosen) -m found }',
     target.host && `http-request set-header host ${formatWord(target.host)}`,
     check && 'option httpchk',
@@ -112,7 +112,7 @@ function newSideLines({ sticky }: Target): string[] {
     'balance roundrobin',
     'retries 1',
     'retry-on conn-failure empty-response junk-response 500 501 502 503 504',
-    // A tester who asks for the new version wants to see its errors.
+    // Do not retry for a tester who asks for the new version, and so wants to see its errors.
     `http-request disable-l7-retry if { req.hdr(${versionHeader}) -m found }`,
     // This turns off `redispatch`, which would send the request to an old task after a refused connection.
     `force-persist if { req.hdr(${versionHeader}) -m found }`,
@@ -120,7 +120,8 @@ function newSideLines({ sticky }: Target): string[] {
     `http-request ${answer(503, 'The new version has no running task')} if { var(req.count) -m int eq 0 } { req.hdr(${versionHeader}) -m found }`,
     `http-request set-var(req.pick) ${sticky ? 'var(req.bucket)' : `rand(${bucketCount})`},mod(req.count)`,
     `http-request set-var(txn.picked) be_name,concat(.,req.pick),map_str(${mapFiles.picks})`,
-    // If the picked server was removed a moment ago, an old task answers. The tester must not take it for a new one.
+    // If the picked server was just removed, an old task answers. Return 502 then, so that a tester does not take it
+    // for a new one.
     `http-request set-var(txn.tests_new) bool(1) if { req.hdr(${versionHeader}) -m found } { var(txn.picked) -m found }`,
     `http-response ${answer(502, 'The new version does not accept connections')} if { var(txn.tests_new) -m found } !{ srv_name -m end ${newSide} }`,
     'use-server %[var(txn.picked)] if TRUE',
@@ -197,7 +198,8 @@ export function renderRoute(
   // Add servers even without a split, because a request may have chosen this backend just before the split ended.
   const fallbacks = (isSplit ? old : reachable).map((endpoint) => serverOf(endpoint, undefined));
   backends.push([name + newSide, backend(forNewSide, [...picked, ...fallbacks])]);
-  // Without a new task, only a tester who asks for the new version gets there, and must not be answered by the old one.
+  // Add the entries even without a new task, so that a tester who asks for the new version is not answered by the old
+  // one.
   if (revisionId === undefined || old.length === 0) return { backends };
   return {
     backends,

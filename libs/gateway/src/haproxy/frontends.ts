@@ -290,7 +290,7 @@ function splittingRules(): string[] {
     `acl keyed req.fhdr(${keyHeader}),secure_memcmp(req.secret) -m bool`,
     `acl node src,map_ip(${mapFiles.nodeAddresses}) -m found`,
     'acl node src_is_local',
-    // A proxy on a node passes on the headers of strangers.
+    // Proxied requests need the key even if they come from a node, because a proxy passes on the headers of strangers.
     'acl proxied req.fhdr(x-forwarded-for) -m found',
     `http-request del-header ${versionHeader} unless keyed || node !proxied !trusted`,
     `http-request del-header ${keyHeader}`,

@@ -143,8 +143,9 @@ function forwardAuth(auth: ForwardAuth): string[] {
 }
 
 /**
- * For all routes, because a public one may share a private one's host name. Its program must get neither a visitor's
- * cookie, which would open the private route, nor a name that the client has made up.
+ * Strips the login cookie and the `Remote-*` headers from requests for a private host name. This applies to all routes,
+ * because a public one may share that name. Its program must get neither a visitor's cookie, which would open the
+ * private route, nor a user name that the client has made up.
  */
 export function privateHostRules(routes: readonly Route[]): string[] {
   const names = routes.flatMap(({ middlewares, certificateNames }) =>
@@ -177,7 +178,7 @@ function login(check: Of<'login'>): string[] {
     `http-request lua.consult ${digest(check)} unless ${isKnown}`,
     `${unanswered} || ${isKnown}`,
     `http-request del-header ${siteCookieHeader} unless ${isKnown}`,
-    // Counter 0 tracks a password, and only Traefik's routers use the others.
+    // Use counter 1: counter 0 tracks basic auth, and only Traefik's routers, which have no login, use the others.
     `http-request track-sc1 var(req.visit) table logins unless ${isKnown}`,
 
     `http-request add-header remote-user %[${field(3)},url_dec]`,

@@ -28,7 +28,8 @@ export function ownRoutes(serviceName: string, spec: Labelled): DeclaredRoute[] 
     certificateNames: [...new Set(served.map(({ host }) => host))].filter((host) => host !== anyHost),
     middlewares: [],
   });
-  // A stored value may be invalid.
+  // A stored label may be invalid. If the site has a guard, keep its rules, so that the route is closed instead of
+  // dropped.
   if (error !== undefined) {
     return [
       hasSiteGuard(spec) ? { ...routeFor(sites), error, hasBrokenGuard: true } : { ...routeFor([]), error },

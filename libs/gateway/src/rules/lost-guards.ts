@@ -1,4 +1,4 @@
-/** Tries the requests that a guard stops today against other routes, in the order in which the gateway would. Pure. */
+/** Finds requests that pass a guard now, but that would reach an unguarded route after a change. Pure. */
 import type { Match, Route, Rule, Scheme } from '../contract.js';
 
 /** A request that meets the conditions of one rule, and no others. */
@@ -62,7 +62,10 @@ function takersOf<T extends Rule & { route: Route }>(rules: readonly T[], reques
   return sure < 0 ? matching : matching.slice(0, sure + 1);
 }
 
-/** Users' regular expressions are not run here, because one could stall the manager. `inDoubt` is their answer. */
+/**
+ * Users' regular expressions are not run here, because one could stall the manager. They count as matching if `inDoubt`
+ * is true.
+ */
 function matches(match: Match, request: Request, inDoubt: boolean): boolean {
   switch (match.kind) {
     case 'all':

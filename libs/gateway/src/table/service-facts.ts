@@ -28,7 +28,7 @@ export interface Reading {
 export interface ServiceFacts extends Declaration, Origin, Pick<Service, 'createdAtMs' | 'routeClaims'> {
   id: ServiceId;
   limitedMiddlewares: readonly string[] | undefined;
-  /** The version of the password file that the spec mounts, if it does. It goes back with the spec. */
+  /** The version of the password file that the spec mounts, if it does. A rollback of the spec restores it. */
   passwordsId: string | undefined;
   holds: boolean;
   splits: boolean;

@@ -72,7 +72,8 @@ function allocateVirtualIp(
 ): string | undefined {
   const free = pass.free.get(network.id) ?? new FreeAddresses(pass.view, network.id);
   pass.free.set(network.id, free);
-  // Programs such as nginx resolve a name only once, so a service that is created again should get the same address.
+  // Hash the name, so that a service that is created again gets the same address. Programs such as nginx resolve a name
+  // only once.
   const hash = hash32(service.spec.Name);
   for (const pool of poolsOf({ ...network, subnet: subnetOf(pass, network) ?? '' })) {
     for (const range of virtualIpRanges(pool, blocksTaken(network.blocks))) {
@@ -96,7 +97,7 @@ function endpointFor(pass: Pass, service: Readonly<Service>): ServiceEndpoint | 
     // no virtual address there, and so no rules in any node's kernel.
     if (network.spec.Ingress && !isPublished) continue;
     const old = service.endpoint?.virtualIps.find((vip) => vip.networkId === network.id);
-    // After a change to dnsrr, the name no longer leads to the virtual IP, but callers that have looked it up still use it.
+    // Keep an existing virtual IP after a change to dnsrr, because callers that have looked it up still use it.
     if (mode === 'dnsrr' && old === undefined) continue;
     const address = old?.address ?? allocateVirtualIp(pass, service, network);
     if (address === undefined) {

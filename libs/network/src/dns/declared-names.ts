@@ -64,7 +64,10 @@ export class DeclaredNames {
     }
   }
 
-  /** Records that the name has led the container outside its stack. It does so again if the stack has the name only for a while. */
+  /**
+   * Records that the name has resolved outside the container's stack. If the stack later gains the name and loses it,
+   * the name resolves outside again.
+   */
   noteBorrowed(containerId: string, name: string): void {
     const container = this.#containers.get(containerId);
     if (container !== undefined && (container.borrowed ??= new Set()).size < borrowedMax)

@@ -55,7 +55,7 @@ export class DnsServer {
     const datagrams = faults.within(domain, () => createSocket('udp4'));
     this.#datagrams = datagrams;
     await once(datagrams.bind({ address, port }), 'listening');
-    // Later errors affect only one datagram, such as one to an unreachable client.
+    // Ignore later errors, which affect only one datagram, such as one to an unreachable client.
     datagrams.on('error', () => undefined);
     datagrams.on('message', (message, remote) => {
       void this.#responder.reply(message, remote, 'udp').then((response) => {

@@ -71,7 +71,7 @@ export class Responder {
     try {
       query = dnsPacket.decode(message);
     } catch {
-      // Not a DNS message. A reply would only help someone who forges the source address.
+      // Do not answer what is not a DNS message. A reply would only help someone who forges the source address.
       return undefined;
     }
     if (query.type !== 'query') return undefined;

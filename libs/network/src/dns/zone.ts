@@ -280,7 +280,8 @@ export class Zone {
     const own = stack === undefined ? [] : all.flatMap(({ stacks }) => stacks?.get(stack) ?? []);
     const found = own.length > 0 ? own : all;
     const first = found.find(({ addresses, sleepers }) => addresses.length + sleepers.length > 0) ?? found[0];
-    // A service that joins a network has its virtual address there before any task.
+    // Prefer a network on which the service has a task, because a service that joins a network gets its virtual address
+    // there first.
     const ids = [...(first?.services?.keys() ?? [])];
     return found.find(({ services }) => ids.some((id) => services?.get(id))) ?? first;
   }

@@ -116,7 +116,7 @@ async function readFirewalls(
       }
     }
     const { code, stdout } = await rules.list('nft', ['-j', '-t', 'list', 'table', base.family, base.table]);
-    // The table may have gone since the chains were listed.
+    // Skip a table that has gone since the chains were listed.
     if (code === 0) chains.push({ base, table: tableOf(stdout) });
   }
   return { chains, iptables };

@@ -94,7 +94,7 @@ export async function routedIpv6(containers: string): Promise<Ipv6Prefix[]> {
   return routes.flatMap(({ type, dst = '', dev = '' }) => {
     if (type === 'multicast' || dev.startsWith(containers)) return [];
     const prefix = parseIpv6Prefix(dst.includes('/') ? dst : `${dst}/128`);
-    // A default route does not reserve any addresses.
+    // Skip default routes, which reserve no addresses.
     return prefix === undefined || prefix.length === 0 ? [] : [prefix];
   });
 }

@@ -34,7 +34,8 @@ export class LostEndpoints {
       const network = networks.get(networkId);
       const isUp = up.has(nodeId) || nodeId === program.self;
       const isExpired = nowMs - leftAtMs > (isUp ? drainingMsMax : lostMsMax);
-      // A node drops a network while it has no endpoint, as in a failover. Its connections are still open when it returns.
+      // Keep the entry while its network is missing. A node drops a network that has no endpoint, as in a failover, and
+      // the connections are still open when it returns.
       if (isExpired || (!isUp && network !== undefined && belongsToOther(network.blocks, address, nodeId)))
         this.#entries.delete(address);
       else if (!isUp && network !== undefined) lost.push(address);

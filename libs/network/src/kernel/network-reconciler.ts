@@ -114,7 +114,8 @@ export class NetworkReconciler {
     );
     this.#relayGuard = new RelayGuard(node.tag, this.#nft);
     this.#underlayGuard = new OptionalTable(underlayTable(node.tag), this.#nft);
-    // The relay listens on all addresses, so a private guest's relay would keep ports from the machine's own node.
+    // A private guest gets no relay, because it listens on all addresses and would take ports from the machine's own
+    // node.
     if (node.ports !== undefined && node.guest !== 'private' && hasOwnIpv6())
       this.#ipv6Ports = new Ipv6Ports(node.ports, warn);
     this.#refused = new RefusedOverlays(
@@ -414,7 +415,7 @@ export class NetworkReconciler {
     this.#staleFlows.ipv6.follow(ipv6, change);
     const lostBefore = new Set(this.#balancer?.program.lostBackends);
     if (balancer.lostBackends.some((address) => !lostBefore.has(address))) {
-      // Offloaded connections would bypass the rule that resets them.
+      // Empty the flow table, because offloaded connections would bypass the rule that resets them.
       if (flowTable === 'open') await emptyFlowTable().catch(() => undefined);
       const lost = new Set([...balancer.lostBackends, ...(ipv6?.lostBackends ?? [])]);
       if (node.ports !== undefined)

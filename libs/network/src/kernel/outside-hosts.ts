@@ -1,4 +1,4 @@
-/** Knows the addresses of the outside servers that the node connects to. */
+/** Resolves and remembers the addresses of the outside servers that the node connects to. */
 import type { OutsideHost } from '#libs/model';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';

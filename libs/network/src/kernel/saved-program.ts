@@ -15,7 +15,10 @@ const saveDelayMs = 300;
 const restPerWrite = 20;
 /** Replaces `restPerWrite` when a task cannot stop until the program is saved. See `removalsWritten`. */
 const restPerUrgentWrite = 3;
-/** A longer write has waited for the disk, which says nothing about the next one. New tasks wait during the rest. */
+/**
+ * The cap on a write's measured duration. A longer write has waited for the disk, which says nothing about the next
+ * one, and a long pause would delay new tasks.
+ */
 const writeMsMax = 250;
 /**
  * The fsync can wait this long. An older program is good enough after a power cut, because the leader soon sends a new

@@ -138,7 +138,7 @@ export class SharedPorts {
    * to services.
    */
   async #readListeners(withNames: boolean): Promise<PortHolder[]> {
-    // The balancer and the tasks must work even if this does not.
+    // Only warn on a failure, because the balancer and the tasks must keep working.
     const listeners = await readListeners(withNames).catch((error: unknown) => {
       this.#options.warn?.(`cannot check whether published ports are in use: ${describeError(error)}`);
       return [];
@@ -184,7 +184,7 @@ export class SharedPorts {
     try {
       replaceWhole(this.#file, [...reserved].join('\n'));
     } catch (error) {
-      // A full disk must not stop the balancer.
+      // Only warn, because a full disk must not stop the balancer.
       this.#options.warn?.(`cannot save ${this.#file}: ${describeError(error)}`);
     }
   }

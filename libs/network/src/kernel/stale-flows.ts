@@ -148,7 +148,7 @@ export class StaleFlows {
     const connections = [...parseConnections(lines)].filter((connection) => connection.family === family);
     const needsAddresses = connections.some(({ destination }) => changes.ports.has(destination.port));
     const isOwnAddress = needsAddresses ? await readOwnAddresses(family) : () => false;
-    // Exit code 1 means that no entry matched any more.
+    // Ignore the exit code, which is 1 if no entry matches any more.
     for (const selector of staleSelectors(connections, changes, translations, isOwnAddress))
       await runCommand('conntrack', ['-D', '-f', family, ...selector.split(' ')]);
   }

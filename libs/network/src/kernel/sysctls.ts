@@ -120,11 +120,11 @@ export async function acceptAnySource(...devices: readonly string[]): Promise<vo
     try {
       for (const [name, value] of Object.entries(anySourceSysctls)) {
         const setting = `conf/${device}/${name}`;
-        // A write flushes the kernel's cached routes.
+        // Write only if the value differs, because a write flushes the kernel's cached routes.
         if ((await read(setting)) !== value) await write(setting, value);
       }
     } catch (error) {
-      // A container may exit at any moment, and its interface goes with it.
+      // Ignore an interface that is gone, because its container may exit at any moment.
       if (existsSync(join(root, `ipv4/conf/${device}`))) throw error;
     }
   }

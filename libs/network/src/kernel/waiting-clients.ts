@@ -1,7 +1,8 @@
 /**
- * Gets the waiting clients of a lost backend reset. The balancer resets a connection at the client's next packet, but a
- * client that waits for an answer sends none, and one that retransmits sends them ever more rarely. Only the client
- * knows the sequence number that a reset needs, so it is sent a SYN-ACK, which it answers with an ACK (RFC 5961, 4.2).
+ * Makes the balancer reset the waiting clients of a lost backend. The balancer resets a connection at the client's next
+ * packet, but a client that waits for an answer sends none, and one that retransmits sends them ever more rarely. Only
+ * the client knows the sequence number that a reset needs, so it is sent a SYN-ACK, which it answers with an ACK (RFC
+ * 5961, 4.2).
  */
 import { parseIpv4 } from '../ipv4.js';
 import { parseIpv6 } from '../ipv6.js';

@@ -32,7 +32,7 @@ export class Withdrawals {
     const endpoints = new Set(
       balance.flatMap((item) => item.endpoints.map((endpoint) => endpoint.taskId as string)),
     );
-    // A task never runs again once it is dead, so it stays withdrawn until the leader's own list lacks it.
+    // A dead task never runs again, so it stays withdrawn until the leader stops listing it.
     for (const taskId of this.#withdrawn) if (!endpoints.has(taskId)) this.#withdrawn.delete(taskId);
     let hasLost = false;
     for (const taskId of this.#endpoints) hasLost ||= !endpoints.has(taskId);
