@@ -74,6 +74,15 @@ export async function runBatch(program: 'ip' | 'bridge', lines: readonly string[
   return code === 0 ? [] : [`${program} -batch failed: ${stderr || `exit code ${code}`}`];
 }
 
+export interface RouteJson {
+  type?: string;
+  metric?: number;
+  dst?: string;
+  dev?: string;
+  table?: string;
+  gateway?: string;
+}
+
 /** Runs `ip` or `bridge` with JSON output. iproute2 prints empty objects for entries that a filter excluded. */
 export async function listJson<T>(program: 'ip' | 'bridge', args: readonly string[]): Promise<T[]> {
   const text = await mustRun(program, ['-j', ...args]);

@@ -13,8 +13,7 @@ import {
   type Ipv6Prefix,
 } from '../ipv6.js';
 import type { AddressPlan } from '../contract.js';
-import { listJson } from './command.js';
-import type { RouteJson } from './observed-state.js';
+import { listJson, type RouteJson } from './command.js';
 import { poolOverlap } from '../address-config.js';
 import { readOrEmpty } from '../read-or-empty.js';
 

@@ -24,9 +24,8 @@ import {
 import type { Prefix } from '../ipv4.js';
 import { gatewayOf, probe, withEnds } from '../allocation/address-plan.js';
 import type { AddressPlan, BridgePlan, LocalInterfaceRequest } from '../contract.js';
-import { listJson, runCommand } from './command.js';
+import { listJson, runCommand, type RouteJson } from './command.js';
 import { bridgeIpv6Of } from './local-ipv6.js';
-import type { RouteJson } from './observed-state.js';
 import { poolOverlap } from '../address-config.js';
 import { readOrEmpty } from '../read-or-empty.js';
 

@@ -1,6 +1,6 @@
 /** Reads the kernel state that an earlier run of this node left. Used at the start and after a failure. */
 import { existsSync } from 'node:fs';
-import { listJson, runCommand } from './command.js';
+import { listJson, runCommand, type RouteJson } from './command.js';
 import {
   emptyKernelState,
   unreachableKey,
@@ -48,14 +48,6 @@ interface ForwardingJson {
   ifname?: string;
   dst?: string;
   viaIf?: string;
-}
-export interface RouteJson {
-  type?: string;
-  metric?: number;
-  dst?: string;
-  dev?: string;
-  table?: string;
-  gateway?: string;
 }
 interface RuleJson {
   priority?: number;
