@@ -371,7 +371,7 @@ export class NodeAgent {
    * `onStopping` is called after the wait for longer leases, which has its own limit.
    */
   async stop(onStopping?: () => void): Promise<void> {
-    // First, because this node's manager may be the leader, or needed for the quorum.
+    // Extend the leases before anything stops, because this node's manager may be the leader or needed for the quorum.
     if (this.#ending === undefined)
       await this.#leases
         .beforeRestart()
@@ -395,7 +395,7 @@ export class NodeAgent {
     // more.
     const announced = this.#gateway.announceShutdown();
     const unmounted = stopPlainUsersOf(this.#leases.leavingVolumes, runtime, log);
-    await member
+    await member?.connection
       ?.evacuate(reason)
       .catch((error: unknown) => log('error', 'cannot drain this node', { error }));
     await unmounted;
@@ -415,7 +415,7 @@ export class NodeAgent {
       {
         leases: this.#leases,
         hasLeader: () => this.#cluster.session?.connected === true,
-        setLeaving: (isLeaving) => member.setLeaving(isLeaving),
+        setLeaving: (isLeaving) => member.connection?.setLeaving(isLeaving),
         stopPlainUsersOf: async (volumes) =>
           (await stopPlainUsersOf(volumes, runtime, log)).map(({ config }) => config.name),
         sleep,

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeConfig } from '#libs/model';
-import { createNodeNetwork } from '#libs/network';
+import { NodeNetwork } from '#libs/network';
 import { waitFor } from './dev/engine-client.js';
 
 /** Identifies the processes, mounts and cgroups that belong to one or more nodes. */
@@ -46,7 +46,7 @@ export async function endProcessesOf(traces: Traces): Promise<void> {
 export async function removeNetworkOf(
   config: Pick<NodeConfig, 'network' | 'stateDir' | 'address'>,
 ): Promise<void> {
-  const network = createNodeNetwork({
+  const network = new NodeNetwork({
     ...config.network,
     stateDir: join(config.stateDir, 'network'),
     address: config.address,

@@ -34,6 +34,7 @@ import { RequestMonitor } from './request-monitor.js';
 import { type HungHelpers } from '../node/hung-helpers.js';
 import { PublishedAddress } from './published-address.js';
 import { judgeVisitor } from './site-login.js';
+import { isDeepStrictEqual } from 'node:util';
 
 const saveDelayMs = 1_000;
 const connectMsMax = 1_000;
@@ -171,8 +172,8 @@ export class Gateway {
     this.#unwatch = network.watchWithdrawn((taskIds) => {
       const before = this.#withdrawn;
       this.#withdrawn = new Set(taskIds);
-      const isSame = taskIds.size === before.size && [...taskIds].every((taskId) => before.has(taskId));
-      if (!isSame && this.#isOn) this.#reconciler.kick('unreachable tasks');
+      if (!isDeepStrictEqual(this.#withdrawn, before) && this.#isOn)
+        this.#reconciler.kick('unreachable tasks');
     });
     this.#take(folder.savedAssignment());
     this.#reconciler.start(this.#assignment);
@@ -286,7 +287,7 @@ export class Gateway {
     try {
       if (!mustWait()) return await this.#forwardAuth.ask(auth, check);
     } catch (error) {
-      // The replacement may have begun during the question.
+      // Hold the request if a replacement began while the auth server was being asked.
       if (!mustWait()) throw error;
     }
     const verdict = await this.#hold(serviceId, authEntrance(auth), check, gone);

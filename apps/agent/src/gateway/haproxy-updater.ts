@@ -8,9 +8,10 @@ import { describeError } from '#libs/model';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { firstRefusal, planCommands, withServersOf, type Plan } from './commands.js';
 import type { Configuration, GatewayFolder } from './gateway-folder.js';
-import { RefusedConfiguration, until, type Haproxy } from './haproxy.js';
+import { RefusedConfiguration, type Haproxy } from './haproxy.js';
 import { limitOldWorkers } from './old-workers.js';
 import { readRequests } from './requests-in-flight.js';
+import { until } from '../node/until.js';
 
 /** Above this number, the commands would take longer than a reload. */
 const commandsMax = 2_000;
@@ -113,7 +114,7 @@ export class HaproxyUpdater {
 
   async #fallBack(loaded: Configuration, wanted: Configuration): Promise<void> {
     const fallback = { ...loaded, state: withServersOf(loaded.state, wanted.state) };
-    // The caller reports the first failure, which says more than this one would.
+    // Ignore a failure here, because the caller reports the first one, which says more.
     if (!this.#haproxy.isRunning) return this.#load(fallback).catch(() => undefined);
     // Some of these commands may have been sent already, but commands that change servers are safe to repeat.
     await this.#send(planCommands(loaded, fallback, this.#retired));
@@ -132,7 +133,8 @@ export class HaproxyUpdater {
     } catch (error) {
       if (error instanceof RefusedConfiguration)
         this.#refused = { key, error, retryAtMs: startedAtMs + refusedRetryMs };
-      // The master may still carry out an unanswered reload, so the worker's configuration is unknown.
+      // Reload again next time: the master may still carry out the unanswered reload, so the worker's configuration is
+      // unknown.
       else this.#needsReload = true;
       throw error;
     }

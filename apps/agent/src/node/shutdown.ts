@@ -1,6 +1,6 @@
 /** Stops all of a node's containers, and defines the route that shuts the node down. */
 import type { Route } from '#libs/docker-api';
-import { EnxameError } from '#libs/model';
+import { EnxameError, invalidArgument } from '#libs/model';
 import { reachesAny, type ContainerRuntime, type ContainerState } from '#libs/runtime';
 import type { Log } from '#libs/log';
 
@@ -35,7 +35,10 @@ export async function stopAllContainers(
   return stopped;
 }
 
-/** A standby cannot take over while its volumes have a user that the leader does not stop. */
+/**
+ * Stops the containers that use these volumes and that the leader would not stop, because a standby cannot take over
+ * while they run.
+ */
 export async function stopPlainUsersOf(
   volumes: readonly string[],
   runtime: Pick<ContainerRuntime, 'list' | 'stop'>,
@@ -63,7 +66,7 @@ export function shutdownRoute(shutDown: (options: { stopContainers: boolean }) =
       }
       const containers = request.query.get('containers') ?? 'keep';
       if (containers !== 'stop' && containers !== 'keep') {
-        throw new EnxameError('invalid-argument', '"containers" must be "stop" or "keep"');
+        throw invalidArgument('"containers" must be "stop" or "keep"');
       }
       await shutDown({ stopContainers: containers === 'stop' });
       response.empty(204);

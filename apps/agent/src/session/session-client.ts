@@ -4,6 +4,7 @@
  */
 import {
   EnxameError,
+  invalidArgument,
   type ClusterEvent,
   type ClusterHistory,
   type HeldTls,
@@ -29,6 +30,7 @@ import type { Renewal, RenewalAnswer } from '#libs/leases';
 import { Backoff } from '#libs/concurrency';
 import { registerMessage, takeDirectives, type SessionClientOptions } from './session-options.js';
 import { SessionRelay } from './session-relay.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 type Stream = ClientDuplexStream<session.AgentMessage, session.LeaderMessage>;
 
@@ -36,7 +38,7 @@ const otherCluster =
   'the manager and this node belong to different copies of the cluster (restoring a backup created a second copy). This node stays in its own copy, which is still running';
 /** Errors that the user has to act on, which `docker info` shows. */
 const refusalCodes = new Set(['forbidden', 'unauthorized', 'conflict', 'invalid-argument']);
-/** A late answer from a busy leader still extends the lease. */
+/** The wait is long, because a late answer from a busy leader still extends the lease. */
 const renewalWaitMs = 10_000;
 const registerTimeoutMs = 5_000;
 /**
@@ -49,7 +51,7 @@ const missedPeriodsMax = 3;
 const silenceMsMin = 6_000;
 const backoffLimits = { firstMs: 100, maxMs: 1_000 };
 const redirectSpreadMs = 100;
-/** When the way to the leader is tested: while it owes an answer, and while a relay works. */
+/** How soon to test the path to the leader again: while it has not answered, and while the session is relayed. */
 const reviewAfterMs = { silent: 1_500, relayed: 15_000 };
 const farewellWaitMs = 1_000;
 
@@ -180,13 +182,7 @@ export class SessionClient implements LeaderSession {
     this.#outbox.flushEvents();
     this.#send(lastWord);
     stream.end();
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, farewellWaitMs);
-      stream.once('end', () => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+    await Promise.race([new Promise((resolve) => stream.once('end', resolve)), sleep(farewellWaitMs)]);
   }
 
   /** `isStep` marks an intermediate state that nothing waits for and that is soon superseded. */
@@ -308,13 +304,11 @@ export class SessionClient implements LeaderSession {
     const { managers, log } = this.#options;
     const target = managers.next();
     if (target === undefined)
-      throw new EnxameError('invalid-argument', 'cannot connect to the cluster: no manager address is known');
+      throw invalidArgument('cannot connect to the cluster: no manager address is known');
     const identity = this.#options.identity();
     const tls = {
+      ...identity,
       kind: 'mutual',
-      keyPem: identity.keyPem,
-      certificatePem: identity.certificatePem,
-      rootCertificatePem: identity.rootCertificatePem,
       serverName: managerServerName,
       refuseServer: managers.refuseServer,
     } as const;
@@ -325,27 +319,23 @@ export class SessionClient implements LeaderSession {
     this.#target = target;
     this.#client = client;
     this.#stream = stream;
-    const mine = (action: () => void) => () => {
-      if (this.#stream === stream) action();
-    };
-    stream.on('data', (message: session.LeaderMessage) => mine(() => this.#receive(message))());
-    stream.on('error', (error: Error) => {
-      mine(() => {
-        const broken = fromServiceError(error);
-        const { code, message } = broken;
-        const isRefused = refusalCodes.has(code) || isClockError(broken);
-        if (isRefused) this.#refusal = broken;
-        if (isRefused) this.#options.onRefusal?.(broken);
-        const fields = { manager: target, code, reason: message };
-        if (isRefused) this.#logRefusal('warn', 'the managers refuse this node', fields);
-        else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);
-        this.#reconnectLater();
-      })();
+    stream.on('data', (message: session.LeaderMessage) => {
+      if (this.#stream === stream) this.#receive(message);
     });
-    stream.on(
-      'end',
-      mine(() => this.#reconnectLater()),
-    );
+    stream.on('error', (error: Error) => {
+      if (this.#stream !== stream) return;
+      const broken = fromServiceError(error);
+      const fields = { manager: target, code: broken.code, reason: broken.message };
+      if (refusalCodes.has(broken.code) || isClockError(broken)) {
+        this.#refusal = broken;
+        this.#options.onRefusal?.(broken);
+        this.#logRefusal('warn', 'the managers refuse this node', fields);
+      } else log(this.#registered ? 'warn' : 'debug', 'the connection to a manager failed', fields);
+      this.#reconnectLater();
+    });
+    stream.on('end', () => {
+      if (this.#stream === stream) this.#reconnectLater();
+    });
     this.#restartWatchdog(target === this.#silentTarget ? repeatedRegisterTimeoutMs : registerTimeoutMs);
     this.#silentTarget = undefined;
     this.#reviewLater();
@@ -364,7 +354,10 @@ export class SessionClient implements LeaderSession {
     this.#options.managers.sendTo(leader);
   }
 
-  /** Looks for another way long before the watchdog ends the session, because the leader has given up by then. */
+  /**
+   * Looks for another path to the leader well before the watchdog ends the session, because by then the leader has
+   * given up on this node.
+   */
   #reviewLater(): void {
     const review = async (): Promise<void> => {
       const [leader, wasRelayed] = [this.#leader, this.#isRelayed];
@@ -372,7 +365,7 @@ export class SessionClient implements LeaderSession {
       if (!this.#started || leader === undefined || !(isSilent() || isDue)) return;
       this.#reviewedAtMs = performance.now();
       if (!(await this.#relay.review(leader)) || !this.#started || leader !== this.#leader) return;
-      // The direct way was only slow.
+      // The leader has answered meanwhile, so keep the direct connection.
       if (!wasRelayed && !isSilent()) return this.#relay.close();
       this.#options.log('warn', 'connecting to the leader in another way', {
         leader,

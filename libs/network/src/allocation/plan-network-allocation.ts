@@ -72,7 +72,8 @@ function allocateVirtualIp(
 ): string | undefined {
   const free = pass.free.get(network.id) ?? new FreeAddresses(pass.view, network.id);
   pass.free.set(network.id, free);
-  // Programs such as nginx resolve a name only once, so a service that is created again should get the same address.
+  // Hash the name, so that a service that is created again gets the same address. Programs such as nginx resolve a name
+  // only once.
   const hash = hash32(service.spec.Name);
   for (const pool of poolsOf({ ...network, subnet: subnetOf(pass, network) ?? '' })) {
     for (const range of virtualIpRanges(pool, blocksTaken(network.blocks))) {
@@ -96,7 +97,7 @@ function endpointFor(pass: Pass, service: Readonly<Service>): ServiceEndpoint | 
     // no virtual address there, and so no rules in any node's kernel.
     if (network.spec.Ingress && !isPublished) continue;
     const old = service.endpoint?.virtualIps.find((vip) => vip.networkId === network.id);
-    // After a change to dnsrr, the name no longer leads to the virtual IP, but callers that have looked it up still use it.
+    // Keep an existing virtual IP after a change to dnsrr, because callers that have looked it up still use it.
     if (mode === 'dnsrr' && old === undefined) continue;
     const address = old?.address ?? allocateVirtualIp(pass, service, network);
     if (address === undefined) {
@@ -153,13 +154,10 @@ function planNetworks(view: ClusterView, subnets: NetworkPlan, nodesHaveLeft: bo
  * Plans one pass of the allocator: assigns subnets and VNIs to new networks, updates the endpoints of new and changed
  * services, and moves `new` tasks to `pending` once they have what they need. All changes can go in one transaction. A
  * service whose request cannot be met keeps its old allocation, and its new tasks carry the reason as their error.
- *
- * `nowMs` is the timestamp for task statuses. Without it, a task keeps its current timestamp, so that the plan stays
- * pure.
  */
 export function planNetworkAllocation(
   view: ClusterView,
-  nowMs?: number,
+  atMs: number,
   scope: AllocationScope = { services: view.services.all(), nodesHaveLeft: true },
 ): AllocationPlan {
   const subnets = planSubnets(view);
@@ -185,7 +183,6 @@ export function planNetworkAllocation(
   for (const task of view.waitingTasks()) {
     if (task.status.state !== 'new' || view.services.get(task.serviceId) === undefined) continue;
     const blocker = taskBlocker(pass, task, refused);
-    const atMs = nowMs ?? task.status.atMs;
     if (blocker === undefined) {
       const status = { state: 'pending', atMs, message: 'pending task scheduling' } as const;
       changes.push({ op: 'patch', table: 'tasks', id: task.id, fields: { status } });
