@@ -56,7 +56,8 @@ async function measure(services: number, restMs: number): Promise<Results> {
   const cluster = new SampleCluster();
   const step = async (line: string, socket?: string) => {
     const { code, stdout, stderr } = await cluster.step(line, socket);
-    const failure = code === 0 ? undefined : `exit code ${code}: ${stderr.trim().split('\n').at(-1)}`;
+    const failure =
+      code === 0 ? undefined : `exit code ${code}: ${stderr.trim().split('\n').slice(-2).join(' ')}`;
     return { bytes: stdout.length, failure };
   };
   const printMemory = (when: string): void => {
@@ -72,8 +73,7 @@ async function measure(services: number, restMs: number): Promise<Results> {
     const socket = join(cluster.stateDir, 'timed.sock');
     const proxy = await timeWritingRoutes(cluster, socket, results['API routes']);
     for (const line of changingSteps)
-      if (line.startsWith('#')) await step(line.slice(1));
-      else await results['Commands that change'].repeat(line, () => step(line, socket), 1);
+      await results['Commands that change'].repeat(line, () => step(line.replace(/^#/, ''), socket), 1);
     proxy.close().closeAllConnections();
     await delay(restMs);
     printMemory(`${restMs / 1_000} s after the large stack was removed`);

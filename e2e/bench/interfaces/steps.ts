@@ -56,7 +56,7 @@ docker system df`
   .trim()
   .split('\n');
 
-/** These run once, in this order. A line that begins with `#` prepares the next one, and is not timed. */
+/** These run once, in this order. A line that begins with `#` only prepares the next one. */
 export const changingSteps = `
 enxame check
 enxame exec shop_db -- true
@@ -90,7 +90,7 @@ enxame gateway acme --off
 enxame gateway disable
 enxame gateway enable
 enxame preview enable shop --domain preview.localhost --data-from shop
-enxame deploy --preview pr-1 --yes
+enxame deploy --preview pr-1 --yes 
 enxame preview reset pr-1 -p shop
 enxame preview rm pr-1 -p shop
 enxame preview disable shop
@@ -109,23 +109,24 @@ enxame volume drill shop_db
 enxame volume get shop_db file -o got
 # enxame volume backups shop_db --json | grep -om1 '"id": *"[^"]*' | sed 's/.*"//' > backup-id
 enxame volume keep shop_db $(cat backup-id)
-enxame volume keep shop_db $(cat backup-id) --release
 enxame volume restore shop_db --yes
 enxame volume export shop_db -o db.tar
 enxame volume import copy db.tar --node node-1 --yes
 enxame volume rm copy --yes
-enxame volume cancel shop_db
+
 enxame volume move shop_db --to node-2 --from node-1
 enxame volume use shop_db --on node-2 --yes
-# docker service update -d --label-add enxame.standby=10s shop_db; for _ in $(seq 60); do enxame volume ls --json | grep -q '"at"' && break; sleep 1; done
+# docker service update -d --label-add enxame.standby=10s shop_db; for _ in $(seq 60); do enxame volume ls --json | grep -q copiedAt && break; sleep 1; done
 enxame volume promote shop_db --yes
 # docker service rm shop_db
-enxame backup rm --volume shop_db $(enxame backup lines shop_db --json | grep -om1 '"id": *"[^"]*' | sed 's/.*"//') --yes
+# enxame volume backups shop_db --json | grep -om1 '"id": *"[^"]*' | sed 's/.*"//' > backup-id
+enxame backup rm --volume shop_db $(cat backup-id) --yes
 enxame volume forget shop_db --yes
 enxame backup target rm
 enxame backup target set $PWD/second-target --quiet
-enxame raft inspect $STATE/node-1/manager/raft
+enxame raft inspect $STATE/node-1/raft
 echo one | docker secret create token -
+
 docker secret rm token
 echo one | docker config create settings -
 docker config rm settings
@@ -137,6 +138,10 @@ docker service rm spare
 docker node update --label-add zone=a node-2
 docker swarm update --task-history-limit 5
 docker run --rm $BUSYBOX true
+# docker run -d --init --name spare $BUSYBOX sleep 999
+docker exec spare true
+docker rm -f spare
+printf 'FROM %s\\nRUN true\\n' $BUSYBOX | DOCKER_BUILDKIT=0 docker build -
 RELEASE=last enxame deploy -f bulk.yaml --yes
 enxame stack undo bulk --yes
 # RELEASE=cancelled enxame deploy -f bulk.yaml --yes --detach
@@ -160,6 +165,7 @@ export const untimedCommands: Readonly<Record<string, string>> = {
   'enxame dev down': startsNodes,
   'enxame daemon': startsNodes,
   'enxame sweep': startsNodes,
+  'enxame volume cancel': 'needs a transfer that lasts',
   'enxame forward': 'runs until it is stopped',
   'enxame gateway retry': 'needs a certificate authority',
 };
