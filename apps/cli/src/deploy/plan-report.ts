@@ -2,7 +2,7 @@
 import type { Operations } from '#libs/api-client';
 import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
 import { jobWriterLines, removalConsequences, takeoverConsequences } from '#libs/compose/changes';
-import { isHookVariable, isJob } from '#libs/model';
+import { isHookVariable, isJob, memoized } from '#libs/model';
 import { columns } from '../output.js';
 import { changeLine } from '../stacks/stack-lines.js';
 import { checkLines, checkTextOf, scheduleLines } from './check-lines.js';
@@ -106,12 +106,17 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
   ];
 }
 
-/** Includes the indirect ones. */
+/** Maps each service's key to the services that wait for it directly. */
+const waitersIn = memoized((all: readonly ServicePlan[]) => {
+  const waiters = new Map<string, ServicePlan[]>(all.map(({ service }) => [service.key, []]));
+  for (const each of all) for (const { key } of each.service.after) waiters.get(key)?.push(each);
+  return waiters;
+});
+
+/** Returns the names of the service and of all that wait for it, directly or not. */
 function dependentsOf(first: ServicePlan, all: readonly ServicePlan[]): string[] {
   const reached = new Set([first]);
-  for (const { service } of reached)
-    for (const other of all)
-      if (other.service.after.some(({ key }) => key === service.key)) reached.add(other);
+  for (const { service } of reached) for (const other of waitersIn(all).get(service.key)!) reached.add(other);
   return [...reached].map(({ spec }) => spec.Name);
 }
 

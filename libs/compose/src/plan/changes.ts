@@ -17,13 +17,14 @@ import {
 
 export { contestedDataOf, isExclusiveData } from '../convert/service-data.js';
 export { mountedDataOf, replicasMaxOf, sharableDataOf, writes };
+export { asTemplate } from '../convert/templates.js';
 export { hasRoute } from '../convert/update-order.js';
 export { consequencesOfChange, hostPortLines, secondWriterLines } from './consequences.js';
 export { labelConsequences } from './label-consequences.js';
 export {
   contestedVolumeOf,
-  exclusiveVolumeIn,
   exclusiveVolumeOf,
+  exclusiveVolumesIn,
   jobWriterLines,
 } from './other-services.js';
 export { differences, type Difference } from './differences.js';
@@ -78,18 +79,25 @@ function takesPort(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-/** The change, and all that it waits for: its dependencies, the givers of its ports and data, and the takers of its routes. */
-function awaitedBy(change: SpecChange, all: readonly SpecChange[]): SpecChange[] {
-  const dependsOn = ({ after }: SpecChange, other: SpecChange): boolean | undefined =>
-    after &&
-    settingsOf(after).startOrder.dependencies?.some(({ name }) =>
-      [name, `${after.Labels?.[stackLabel]}_${name}`].includes(other.after?.Name ?? ''),
+/** What a change waits for directly: its dependencies, the givers of its ports and data, and the takers of its routes. */
+const waitsAmong = memoized((all: readonly SpecChange[]) =>
+  memoized((change: SpecChange) => {
+    const { after } = change;
+    const dependencies = (after && settingsOf(after).startOrder.dependencies) ?? [];
+    const names = dependencies.flatMap(({ name }) => [name, `${after!.Labels?.[stackLabel]}_${name}`]);
+    return all.filter(
+      (other) =>
+        names.includes(other.after?.Name ?? '') ||
+        takesOver(change, other) ||
+        takesRequestsFrom(other, change),
     );
+  }),
+);
+
+/** The change, and all that it waits for, directly or not. */
+function awaitedBy(change: SpecChange, all: readonly SpecChange[]): SpecChange[] {
   const awaited = new Set([change]);
-  for (const each of awaited)
-    for (const other of all)
-      if (dependsOn(each, other) || takesOver(each, other) || takesRequestsFrom(other, each))
-        awaited.add(other);
+  for (const each of awaited) for (const other of waitsAmong(all)(each)) awaited.add(other);
   return [...awaited];
 }
 
@@ -97,8 +105,8 @@ function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly Sp
   const { before } = giver;
   if (!before || isJob(before) || replicasMaxOf(before) === 0 || !takesOver(taker, giver)) return [];
   if (serviceLabels.cron.schedule.isSetOn(before)) return [];
-  const isEntangled = (each: SpecChange): boolean =>
-    each === giver || all.some((other) => takesOver(each, other));
+  const takers = new Set(all.filter((each) => giversIn(all).some((other) => takesOver(each, other))));
+  const isEntangled = (each: SpecChange): boolean => each === giver || takers.has(each);
   // The giver cannot wait for these, because they wait for it or for another handover.
   const late = awaitedBy(taker, all).filter(
     (each) =>

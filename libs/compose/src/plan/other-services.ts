@@ -18,9 +18,13 @@ export function contestedVolumeOf({ before, after }: SpecChange, job: ServiceSpe
 
 /** `waiting` names the services that wait for the job. A deployment stops those, and any other may be needed by the job. */
 export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], waiting: string[]): string[] {
+  const exclusive = exclusiveVolumesIn(
+    all.flatMap(({ after }) => after ?? []),
+    job,
+  );
   return all.flatMap(({ before: owner, after: next }) => {
     const volume = contestedVolumeOf({ before: owner, after: next }, job);
-    if (volume === undefined) return next ? laterWriterLines(job, next, all, waiting) : [];
+    if (volume === undefined) return next ? laterWriterLines(job, next, exclusive, waiting) : [];
     const { Name: name } = owner!;
     if (takeTurns(owner!, volume) && !waiting.includes(name)) return [];
     const hasWaitingSuccessor =
@@ -41,11 +45,11 @@ const takeTurns = (other: ServiceSpec, volume: string): boolean =>
 function laterWriterLines(
   job: ServiceSpec,
   other: ServiceSpec,
-  all: readonly SpecChange[],
+  exclusive: string[],
   waiting: string[],
 ): string[] {
-  const specs = all.flatMap(({ after }) => after ?? []);
-  const volume = isJob(job) && other.Name !== job.Name ? exclusiveVolumeIn(specs, job, other) : undefined;
+  const volume =
+    isJob(job) && other.Name !== job.Name ? exclusive.find((name) => writes(other, name)) : undefined;
   if (volume === undefined || takeTurns(other, volume)) return [];
   if (isJob(other))
     return [job, other].some((each) => serviceLabels.cron.schedule.isSetOn(each))
@@ -64,14 +68,9 @@ function laterWriterLines(
     : [];
 }
 
-/** A volume that both write to, and that one of its writers among `specs` declares exclusive. */
-export function exclusiveVolumeIn(
-  specs: readonly ServiceSpec[],
-  one: ServiceSpec,
-  other: ServiceSpec,
-): string | undefined {
-  return sharableDataOf(one).find(
-    ({ name }) =>
-      writes(other, name) && specs.some((each) => isExclusiveData(each, name) && writes(each, name)),
-  )?.name;
+/** The volumes that `one` writes to, and that one of their writers among `specs` declares exclusive. */
+export function exclusiveVolumesIn(specs: readonly ServiceSpec[], one: ServiceSpec): string[] {
+  return sharableDataOf(one)
+    .map(({ name }) => name)
+    .filter((name) => specs.some((each) => isExclusiveData(each, name) && writes(each, name)));
 }

@@ -1,5 +1,5 @@
 /** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
-import { contestedVolumeOf, exclusiveVolumeIn } from '#libs/compose/changes';
+import { contestedVolumeOf, exclusiveVolumesIn, writes } from '#libs/compose/changes';
 import { isTerminal, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { specIn, type Deployment, type Step } from './deployment-table.js';
@@ -53,8 +53,9 @@ export function rivalJobOf(
   if (running.length === 0) return undefined;
   const specOf = ({ name }: Step) => specIn({ content }, name)!;
   const specs = [...content.services, ...view.services.all()].map(({ spec }) => spec);
+  const exclusive = exclusiveVolumesIn(specs, specOf(job));
   return running.find(
-    (other) => other.name !== job.name && exclusiveVolumeIn(specs, specOf(job), specOf(other)),
+    (other) => other.name !== job.name && exclusive.some((name) => writes(specOf(other), name)),
   );
 }
 
