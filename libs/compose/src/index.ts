@@ -10,6 +10,6 @@ export { unexpectedWarnings, type DataPlan } from './plan/data.js';
 export type { Difference } from './plan/differences.js';
 export { pinnedImageOf, runsSameImage, type Images, type ResolvedImage } from './plan/images.js';
 export * from './plan/plan.js';
-export type { ServicePlan } from './plan/service-plan.js';
+export { mayChange, type ServicePlan } from './plan/service-plan.js';
 export { payloadBytesMax } from './convert/resources.js';
 export { previewStack, volumesToCopy } from './convert/preview.js';

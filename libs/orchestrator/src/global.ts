@@ -43,7 +43,7 @@ export function planGlobal(board: ServiceBoard): void {
       nodeId: node.id,
       cause,
       revisionId: board.service.revisionId,
-      ...(stopping === undefined ? {} : { startGate: { afterTask: stopping.id } }),
+      startGate: stopping && { afterTask: stopping.id },
     });
   }
 }

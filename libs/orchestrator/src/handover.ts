@@ -106,8 +106,7 @@ function awaitsLostReplica(board: ServiceBoard, slot: Slot, task: Readonly<Task>
       (last, other) => Math.max(last, ownTime(board.input, other, other.createdAtMs) + movePatienceMs),
       0,
     );
-  if (endMs > board.input.nowMs) board.wakeAt(endMs);
-  return endMs > board.input.nowMs;
+  return !board.hasReached(endMs);
 }
 
 function hasCaller(view: ClusterView, { id }: Readonly<Node>, task: Readonly<Task>): boolean {
@@ -150,11 +149,8 @@ function isExpectedBack(board: ServiceBoard, { status, updatedAtMs }: Readonly<N
   if (status.message !== heartbeatFailure) return false;
   const { view, nowMs } = board.input;
   if (isRollbackWaiting(view, board.service.id)) return false;
-  const endMs = updatedAtMs + downGatewayPatienceMs;
   // A time in the future comes from an earlier leader's clock.
-  if (updatedAtMs > nowMs || endMs <= nowMs) return false;
-  board.wakeAt(endMs);
-  return true;
+  return updatedAtMs <= nowMs && !board.hasReached(updatedAtMs + downGatewayPatienceMs);
 }
 
 function mayStop(
@@ -163,7 +159,7 @@ function mayStop(
   incoming: Readonly<Task>,
   outgoing: Readonly<Task>,
 ): boolean {
-  const { view, nowMs, fitsInPlaceOf } = board.input;
+  const { view, fitsInPlaceOf } = board.input;
   const serves = board.isRunning(outgoing) || standsInFor(board, outgoing, incoming);
   if (board.isRunning(incoming) || !serves) return true;
   const waits =
@@ -177,10 +173,7 @@ function mayStop(
     if (leaves && !maySoonBePlaced(board, incoming, outgoing)) return true;
     if (leaves) board.waitsForOtherService = true;
   }
-  if (!leaves) return false;
-  const patienceEndMs = moveBeganAtMs(board, slot, incoming) + movePatienceMs;
-  if (patienceEndMs > nowMs) board.wakeAt(patienceEndMs);
-  return patienceEndMs <= nowMs;
+  return leaves && board.hasReached(moveBeganAtMs(board, slot, incoming) + movePatienceMs);
 }
 
 /**

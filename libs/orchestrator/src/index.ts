@@ -2,7 +2,7 @@
 export * from './cron/index.js';
 export { isHalted } from './job.js';
 export { rebalancePatienceMs } from './moves.js';
-export { planOrchestration } from './plan.js';
+export { planOrchestration, revisionOf } from './plan.js';
 export type { Plan, PlanningInput, Term } from './planning.js';
 export { exitsOnPurpose, restartConditionOf, updateRules } from './policy.js';
 export * from './rollouts/index.js';
@@ -23,5 +23,9 @@ export {
   mayRunUnseen,
   wasInterrupted,
   isLive,
+  currentTasksOf,
+  liveTasksOf,
+  runningTasksOf,
+  runs,
 } from './task-predicates.js';
 export { isRollbackWaiting } from './handover.js';

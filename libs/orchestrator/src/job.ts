@@ -6,7 +6,7 @@
 import { compareTaskStates, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
 import { mayFinish } from './deployed-job.js';
 import type { ServiceBoard, Slot } from './service-board.js';
-import { isDone, isLive, isLost, hasEnded } from './task-predicates.js';
+import { currentTasksOf, hasEnded, isDone, isLive, isLost } from './task-predicates.js';
 
 export function planJob(board: ServiceBoard): void {
   for (const slot of board.sortedSlots()) {
@@ -29,7 +29,7 @@ export function isHalted({ haltedRevisionId, revisionId }: Readonly<Service>): b
 export function isBetweenTurns(view: ClusterView, job: Readonly<Service>): boolean {
   const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = job.spec.Mode?.ReplicatedJob ?? {};
   if (job.spec.Mode?.ReplicatedJob === undefined || isHalted(job) || MaxConcurrent === 0) return false;
-  const run = view.tasksOfService(job.id).filter(({ revisionId }) => revisionId === job.revisionId);
+  const run = currentTasksOf(view, job);
   return run.every(hasEnded) && new Set(run.map(({ slot }) => slot)).size < TotalCompletions;
 }
 

@@ -56,6 +56,5 @@ function planRebalancing(board: ServiceBoard, slot: Slot): void {
   const untilMs = ownTime(board.input, successor, successor.createdAtMs) + rebalancePatienceMs;
   const isWelcome = board.mayStay(slot, successor) && !isUnplaceable(successor);
   if (isWelcome && board.isRunning(successor)) board.desire(old, 'shutdown');
-  else if (isWelcome && untilMs > board.input.nowMs) board.wakeAt(untilMs);
-  else board.desire(successor, 'shutdown');
+  else if (!isWelcome || board.hasReached(untilMs)) board.desire(successor, 'shutdown');
 }

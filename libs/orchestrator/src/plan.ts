@@ -3,7 +3,14 @@
  * before it. That is the only reason why their order matters: slots that are being removed are not updated first, and a
  * slot whose turn in a rollout has come does not restart its old version.
  */
-import type { ClusterView, Service, ServiceId } from '#libs/model';
+import {
+  type Change,
+  type ClusterView,
+  type RevisionId,
+  type Service,
+  type ServiceId,
+  type ServiceSpec,
+} from '#libs/model';
 import { forgetRuns, planCron } from './cron/plan-cron.js';
 import { haltIfCutShort } from './deployed-job.js';
 import { planGlobal } from './global.js';
@@ -108,31 +115,27 @@ function finishPlan(board: ServiceBoard, departures: () => readonly Departure[])
     if (run.wakeAtMs !== undefined) board.wakeAt(run.wakeAtMs);
     board.waitsForOtherService ||= run.waitsForOtherService;
   }
-  const restored = restoredRevision(view, view.services.get(id)!);
   const changes = [
-    ...(restored === undefined ? [] : [restored]),
+    ...restoredRevision(view, view.services.get(id)!),
     ...board.changes(),
     ...planUnusedRevisions(view, id),
   ];
-  return { changes, ...(board.wakeAtMs === undefined ? {} : { wakeAtMs: board.wakeAtMs }) };
+  return { changes, wakeAtMs: board.wakeAtMs };
 }
 
 // A user's update may refer to a revision just as the reaper deletes it as unused. The spec has everything needed to
 // recreate it.
-function restoredRevision(
-  view: ClusterView,
-  service: Readonly<Service>,
-): Plan['changes'][number] | undefined {
-  if (view.revisions.get(service.revisionId) !== undefined) return undefined;
+function restoredRevision(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): Plan['changes'] {
+  if (view.revisions.get(revisionId) !== undefined) return [];
+  return [revisionOf(revisionId, id, spec)];
+}
+
+/** The change that stores a spec's task template as a revision. */
+export function revisionOf(id: RevisionId, serviceId: ServiceId, spec: ServiceSpec): Change {
+  const [serviceName, serviceLabels, taskTemplate] = [spec.Name, spec.Labels ?? {}, spec.TaskTemplate];
   return {
     op: 'put',
     table: 'revisions',
-    object: {
-      id: service.revisionId,
-      serviceId: service.id,
-      serviceName: service.spec.Name,
-      serviceLabels: service.spec.Labels ?? {},
-      taskTemplate: service.spec.TaskTemplate,
-    },
+    object: { id, serviceId, serviceName, serviceLabels, taskTemplate },
   };
 }

@@ -130,21 +130,17 @@ function replace(
   }
   // In a rollout or a move, the new successor waits for the same old task as the one that it replaces.
   const awaited = survivors.find((task) => task.id === last.startGate?.afterTask);
-  const notBeforeMs = delayMs === 0 ? undefined : nowMs + delayMs;
-  const startGate =
-    awaited === undefined && notBeforeMs === undefined
-      ? undefined
-      : {
-          ...(notBeforeMs === undefined ? {} : { notBeforeMs }),
-          ...(awaited === undefined ? {} : { afterTask: awaited.id }),
-        };
+  const gate = {
+    ...(delayMs !== 0 && { notBeforeMs: nowMs + delayMs }),
+    ...(awaited && { afterTask: awaited.id }),
+  };
   return board.create({
     slot: last.slot,
-    ...(board.isGlobal && last.nodeId !== undefined ? { nodeId: last.nodeId } : {}),
+    nodeId: board.isGlobal ? last.nodeId : undefined,
     // Use the cause `drain` if the task went down with its machine. A rollout must judge that successor, and it ignores
     // tasks with the cause `restart`.
     cause: lost || isInterruptedRollout ? 'drain' : 'restart',
     revisionId,
-    ...(startGate === undefined ? {} : { startGate }),
+    startGate: awaited || delayMs !== 0 ? gate : undefined,
   });
 }

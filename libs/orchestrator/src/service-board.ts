@@ -428,6 +428,12 @@ export class ServiceBoard {
     if (this.#wakeAtMs === undefined || atMs < this.#wakeAtMs) this.#wakeAtMs = atMs;
   }
 
+  /** True once the time has come. Until then, arranges for the service to be planned again at that time. */
+  hasReached(atMs: number): boolean {
+    if (atMs > this.input.nowMs) this.wakeAt(atMs);
+    return atMs <= this.input.nowMs;
+  }
+
   task(id: TaskId, slot: Slot): Readonly<Task> | undefined {
     return slot.tasks.find((task) => task.id === id) ?? this.input.view.tasks.get(id);
   }

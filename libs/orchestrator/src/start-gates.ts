@@ -66,12 +66,8 @@ function hasStopped(board: ServiceBoard, awaited: Readonly<Task>): boolean {
 }
 
 function isOverdue(board: ServiceBoard, stopping: Readonly<Task>): boolean {
-  const overdueAtMs =
-    ownTime(board.input, stopping, stopping.updatedAtMs) +
-    stopGraceMs(board.templateOf(stopping.revisionId)) +
-    stopPatienceMs;
-  if (overdueAtMs > board.input.nowMs) board.wakeAt(overdueAtMs);
-  return overdueAtMs <= board.input.nowMs;
+  const graceMs = stopGraceMs(board.templateOf(stopping.revisionId));
+  return board.hasReached(ownTime(board.input, stopping, stopping.updatedAtMs) + graceMs + stopPatienceMs);
 }
 
 function waitFor(board: ServiceBoard, task: Readonly<Task>, writer: Readonly<Task>): void {

@@ -1,5 +1,13 @@
 /** Predicates on tasks that several planners share. */
-import { failureOf, isTerminal, isWanted, leaseEnded, type ClusterView, type Task } from '#libs/model';
+import {
+  failureOf,
+  isTerminal,
+  isWanted,
+  leaseEnded,
+  type ClusterView,
+  type Service,
+  type Task,
+} from '#libs/model';
 import { nodeAvailability } from './node-availability.js';
 
 export function hasEnded(task: Readonly<Task>): boolean {
@@ -31,6 +39,17 @@ export function isDone(task: Readonly<Task>): boolean {
 export function isLive(task: Readonly<Task>): boolean {
   return isWanted(task) && !hasEnded(task);
 }
+
+export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
+
+export const liveTasksOf = (view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] =>
+  view.tasksOfService(id).filter(isLive);
+
+export const runningTasksOf = (view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] =>
+  view.tasksOfService(id).filter(runs);
+
+export const currentTasksOf = (view: ClusterView, { id, revisionId }: Readonly<Service>): Readonly<Task>[] =>
+  view.tasksOfService(id).filter((task) => task.revisionId === revisionId);
 
 /** True for a task that a node may know of. */
 export function isAssigned(task: Readonly<Task>): boolean {

@@ -35,7 +35,7 @@ export class TemplateComparison {
     const [own, other] = [task.revisionId, id].map((each) => this.#view.revisions.get(each)?.taskTemplate);
     if (digest === undefined || own === undefined || !other?.ContainerSpec?.Image?.endsWith(digest))
       return false;
-    return canonical(shownTaskSpec(withDigest(own, digest))) === this.#text(id, false);
+    return templateText(withDigest(own, digest)) === this.#text(id, false);
   }
 
   runsButForConstraints(task: Readonly<Task>, id: RevisionId): boolean {
@@ -66,10 +66,13 @@ export class TemplateComparison {
     if (revision === undefined) return id;
     const [texts, template] = [textsOf(revision), revision.taskTemplate];
     return withoutConstraints
-      ? (texts.unconstrained ??= canonical(shownTaskSpec(unconstrained(template))))
-      : (texts.whole ??= canonical(shownTaskSpec(template)));
+      ? (texts.unconstrained ??= templateText(unconstrained(template)))
+      : (texts.whole ??= templateText(template));
   }
 }
+
+/** A text that is equal for templates that differ only in how a client has spelt them. */
+export const templateText = (template: TaskSpec): string => canonical(shownTaskSpec(template));
 
 /** Adds the digest to the template's image, unless that has one. */
 export function withDigest(template: TaskSpec, digest: string): TaskSpec {

@@ -15,7 +15,7 @@ export interface Filter {
    * only on the node.
    */
   concerns?(demand: Demand): boolean;
-  accepts(demand: Demand, load: NodeLoad): boolean;
+  accepts(load: NodeLoad, demand: Demand): boolean;
   explain(nodes: number): string;
 }
 
@@ -23,11 +23,7 @@ function nodesText(count: number): string {
   return count === 1 ? '1 node' : `${count} nodes`;
 }
 
-interface NodeFilter extends Omit<Filter, 'accepts' | 'concerns'> {
-  accepts(load: NodeLoad): boolean;
-}
-
-const nodeFilters: readonly NodeFilter[] = [
+const nodeFilters: readonly (Omit<Filter, 'accepts'> & { accepts(load: NodeLoad): boolean })[] = [
   {
     name: 'ready',
     accepts: ({ node }) =>
@@ -48,7 +44,7 @@ const demandFilters: readonly Required<Filter>[] = [
     name: 'resources',
     concerns: ({ nanoCpus, memoryBytes, genericResources }) =>
       nanoCpus > 0 || memoryBytes > 0 || genericResources.size > 0,
-    accepts: (demand, load) =>
+    accepts: (load, demand) =>
       (demand.nanoCpus === 0 || demand.nanoCpus <= load.freeNanoCpus) &&
       (demand.memoryBytes === 0 || demand.memoryBytes <= load.freeMemoryBytes) &&
       hasFree(load, demand.genericResources),
@@ -57,7 +53,7 @@ const demandFilters: readonly Required<Filter>[] = [
   {
     name: 'plugins',
     concerns: ({ volumePlugins }) => volumePlugins.length > 0,
-    accepts: ({ volumePlugins }, { node }) => {
+    accepts: ({ node }, { volumePlugins }) => {
       const has = node.description.engine.volumePlugins;
       return (
         has === undefined ||
@@ -69,61 +65,55 @@ const demandFilters: readonly Required<Filter>[] = [
   {
     name: 'constraints',
     concerns: ({ constraints }) => constraints.length > 0,
-    accepts: (demand, { node }) => satisfiesConstraints(node, demand.constraints),
+    accepts: ({ node }, demand) => satisfiesConstraints(node, demand.constraints),
     explain: (nodes) => `scheduling constraints not satisfied on ${nodesText(nodes)}`,
   },
   {
     name: 'platform',
     concerns: ({ platforms }) => platforms.length > 0,
-    accepts: (demand, { node }) => runsOneOf(demand, node.description.platform),
+    accepts: ({ node }, demand) => runsOneOf(demand, node.description.platform),
     explain: (nodes) => `unsupported platform on ${nodesText(nodes)}`,
   },
   {
     name: 'encrypted networks',
     concerns: ({ isEncrypted }) => isEncrypted,
-    accepts: (_, { node }) => node.status.linkKey !== undefined,
+    accepts: ({ node }) => node.status.linkKey !== undefined,
     explain: (nodes) => `encrypted networks require WireGuard, which is missing on ${nodesText(nodes)}`,
   },
   {
     name: 'host port',
     concerns: ({ hostPorts }) => hostPorts.length > 0,
-    accepts: (demand, load) => !demand.hostPorts.some((port) => load.hostPortsInUse.has(port)),
+    accepts: (load, demand) => !demand.hostPorts.some((port) => load.hostPortsInUse.has(port)),
     explain: (nodes) => `host-mode port already in use on ${nodesText(nodes)}`,
   },
   {
     name: 'max replicas',
     concerns: ({ maxReplicasPerNode }) => maxReplicasPerNode > 0,
-    accepts: (demand, load) =>
+    accepts: (load, demand) =>
       (load.presentByService.get(demand.service.id) ?? 0) < demand.maxReplicasPerNode,
     explain: () => 'max replicas per node limit exceed',
   },
   {
     name: 'exclusive volume',
     concerns: ({ isSoleWriter }) => isSoleWriter,
-    accepts: ({ service }, load) => !load.presentByService.has(service.id),
+    accepts: (load, { service }) => !load.presentByService.has(service.id),
     explain: (nodes) => `another replica writes to the exclusive volume on ${nodesText(nodes)}`,
   },
   {
     name: 'near',
     concerns: ({ near }) => near.length > 0,
-    accepts: ({ near }, load) => near.every((neighbour) => hasTaskOf(load, neighbour)),
+    accepts: (load, { near }) => near.every((neighbour) => hasTaskOf(load, neighbour)),
     explain: (nodes) => `a service listed in enxame.near has no task on ${nodesText(nodes)}`,
   },
   {
     name: 'apart',
     concerns: ({ apart }) => apart.length > 0,
-    accepts: ({ apart }, load) => !apart.some((neighbour) => hasTaskOf(load, neighbour)),
+    accepts: (load, { apart }) => !apart.some((neighbour) => hasTaskOf(load, neighbour)),
     explain: (nodes) => `a service listed in enxame.apart has a task on ${nodesText(nodes)}`,
   },
 ];
 
-export const filters: readonly Filter[] = [
-  ...nodeFilters.map(({ accepts, ...filter }) => ({
-    ...filter,
-    accepts: (_: Demand, load: NodeLoad) => accepts(load),
-  })),
-  ...demandFilters,
-];
+const filters: readonly Filter[] = [...nodeFilters, ...demandFilters];
 
 // An empty field of a wanted platform matches everything.
 function runsOneOf(demand: Demand, has: { os: string; architecture: string }): boolean {
@@ -139,7 +129,7 @@ export function refusingFilter(
   load: NodeLoad,
   among: readonly Filter[] = filtersFor(demand),
 ): Filter | undefined {
-  return among.find((filter) => !filter.accepts(demand, load));
+  return among.find((filter) => !filter.accepts(load, demand));
 }
 
 /** Returns only the filters that could refuse a node for this demand, which saves work with thousands of nodes. */

@@ -300,10 +300,6 @@ export function fitsInPlaceOf(
   const node = known && asSeenFor(data, known);
   const demand = demandOf(view, incoming);
   if (node === undefined || demand === undefined) return false;
-  return (
-    refusingFilter(
-      demand,
-      NodeLoads.measureWithout(view, node, ({ id }) => id === outgoing.id),
-    ) === undefined
-  );
+  const load = NodeLoads.measureWithout(view, node, ({ id }) => id === outgoing.id);
+  return refusingFilter(demand, load) === undefined;
 }

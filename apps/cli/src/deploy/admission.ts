@@ -1,6 +1,13 @@
 /** Asks the cluster whether it would accept the whole plan, so that a rejection comes before the first change. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import { unexpectedWarnings, type Leftover, type Plan, type Position, type Warning } from '#libs/compose';
+import {
+  mayChange,
+  unexpectedWarnings,
+  type Leftover,
+  type Plan,
+  type Position,
+  type Warning,
+} from '#libs/compose';
 import { giversFirst } from '#libs/compose/changes';
 import { inComposeTerms } from './compose-advice.js';
 
@@ -14,7 +21,7 @@ export interface Admission {
 
 export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolean): Promise<Admission> {
   const departed = prunes ? plan.leftovers.filter(({ kind }) => kind === 'service') : [];
-  if (changingIn(plan).length === 0) return { fit: undefined, refusals: [], warnings: [] };
+  if (!plan.services.some(mayChange)) return { fit: undefined, refusals: [], warnings: [] };
   const answer = await dryRun(api, plan, departed);
   const places = new Map<string, { at: Position; title: string }>([
     ...plan.services.map(
@@ -41,12 +48,11 @@ export async function askForAdmission(api: ApiClient, plan: Plan, prunes: boolea
   return admission;
 }
 
-function changingIn({ services }: Plan): Plan['services'] {
-  return services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
-}
-
 function dryRun(api: ApiClient, plan: Plan, departed: readonly Leftover[]): Promise<DryRun> {
-  const ordered = giversFirst(changingIn(plan), ({ live, spec }) => ({ before: live?.Spec, after: spec }));
+  const ordered = giversFirst(plan.services.filter(mayChange), ({ live, spec }) => ({
+    before: live?.Spec,
+    after: spec,
+  }));
   const services = ordered.map(({ spec }) => ({ ...spec }));
   const first = departed.filter(({ isInTheWay }) => isInTheWay);
   const recreated = plan.services.flatMap(({ action, spec }) => (action === 'recreate' ? spec.Name : []));

@@ -3,13 +3,23 @@
  * cluster and only watches it.
  */
 import { ApiError, type ApiClient } from '#libs/api-client';
-import { changeBetween, ComposeError, convertProject, planStack, unexpectedWarnings } from '#libs/compose';
-import type { ClusterState, DataPlan, Plan, Stack } from '#libs/compose';
+import {
+  changeBetween,
+  ComposeError,
+  convertProject,
+  mayChange,
+  planStack,
+  unexpectedWarnings,
+  type ClusterState,
+  type DataPlan,
+  type Plan,
+  type Stack,
+} from '#libs/compose';
 import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';
 import { printJson } from '../print-json.js';
-import { awaitTurn, origin, type Deployment } from '../stacks/deployments.js';
+import { awaitTurn, origin, readDeployment, type Deployment } from '../stacks/deployments.js';
 import { reportDetached, watchToEnd } from '../stacks/watch.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
@@ -48,12 +58,9 @@ interface Sources {
   firstSeen?: number;
 }
 
-interface Attempt {
-  stack: Stack;
+interface Attempt extends Sources {
   options: DeployOptions;
   client: StackClient;
-  logins: RegistryLogins;
-  images: StackImages;
   terminal: Terminal;
   /** The number of the stack's latest deployment when the plan was made. */
   basedOn: number;
@@ -117,7 +124,7 @@ async function readSources(options: DeployOptions, preview: PreviewDeployment | 
 }
 
 async function planAndDeploy(options: DeployOptions, sources: Sources, terminal: Terminal): Promise<void> {
-  const { api, stack, logins, commit, preview } = sources;
+  const { api, stack, preview } = sources;
   const images = sources.images.withSameSources();
   const basedOn = isPlanOnly(options) ? 0 : await takeTurn(sources, options, terminal);
   const client = new StackClient(api, stack);
@@ -132,7 +139,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
     ({ name, services }) =>
       !preview?.coming.includes(name) && !services.every((each) => staying.includes(each)),
   );
-  const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
+  const changing = plan.services.filter(mayChange);
   const placed = withDepartures(await checkData(api, listed, cluster), fit, changing);
   const data = await withImageVolumes(api, placed, changing, cluster);
   const chosen = refusals.length > 0 ? [] : await chooseFirstData(stack, data, options, terminal);
@@ -162,14 +169,14 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   if (isPlanOnly(options)) return;
 
   if (changesAnything(report)) await askWhetherToGoOn(options, 'Deploy?');
-  const attempt = { stack, options, client, logins, images, terminal, basedOn };
+  const attempt = { ...sources, images, options, client, terminal, basedOn };
   await build(attempt, plan, cluster);
   // The same plan again, now with the digests of the builds.
   const final = planStack(stack, cluster, images);
   await confirmLostVolumes(attempt, { data, final, cluster });
   await preview?.prepare();
   await copyFirstData(api, { stack, data, chosen }, terminal);
-  const deployment = await submit(attempt, final, commit);
+  const deployment = await submit(attempt, final);
   if (options.detach) return reportDetached(deployment, terminal);
   const sourcesByName = new Map(stack.services.map((each) => [each.spec.Name, each]));
   await watchToEnd(api, deployment, terminal, {
@@ -234,12 +241,12 @@ async function build(attempt: Attempt, plan: Plan, planned: ClusterState): Promi
 
 /** The plan could not know the `VOLUME` directories of the images that have been built since. */
 async function confirmLostVolumes(
-  { client, options, terminal }: Attempt,
+  { api, options, terminal }: Attempt,
   { data, final, cluster }: { data: readonly DataPlan[]; final: Plan; cluster: ClusterState },
 ): Promise<void> {
   const open = data.filter(({ kind, isUnchecked }) => kind === 'anonymous' && isUnchecked);
   if (open.length === 0) return;
-  const lost = (await withImageVolumes(client.api, open, final.services, cluster)).filter(
+  const lost = (await withImageVolumes(api, open, final.services, cluster)).filter(
     ({ name, state }) => state === 'unmounted' && open.some((each) => each.name === name),
   );
   if (lost.length === 0) return;
@@ -247,21 +254,20 @@ async function confirmLostVolumes(
   await askWhetherToGoOn(options, 'Deploy without that data?');
 }
 
-async function requireNotOvertaken({ client, stack, basedOn }: Attempt): Promise<void> {
-  const params = { stack: stack.name, number: 'latest' };
-  const latest = await unless(404, client.api.call('getDeployment', { params }));
+async function requireNotOvertaken({ api, stack, basedOn }: Attempt): Promise<void> {
+  const latest = await unless(404, readDeployment(api, stack.name, 'latest'));
   if (latest && (latest.number !== basedOn || latest.state === 'running')) throw new Overtaken();
 }
 
-async function submit(attempt: Attempt, plan: Plan, commit: string | undefined): Promise<Deployment> {
-  const { stack, options, client, logins, basedOn } = attempt;
+async function submit(attempt: Attempt, plan: Plan): Promise<Deployment> {
+  const { api, stack, options, logins, commit, basedOn } = attempt;
   const { message, onFailure, snapshot } = options;
-  const parts = await requestOf(client.api, plan, logins, options.prune);
+  const parts = await requestOf(api, plan, logins, options.prune);
   const allowErrors = options.allowErrors || undefined;
   const body = { ...parts, ...origin(), message, commit, onFailure, allowErrors, snapshot, basedOn };
   try {
     return await retryDuringOutage(() =>
-      client.api.call('createDeployment', { params: { stack: stack.name }, body }),
+      api.call('createDeployment', { params: { stack: stack.name }, body }),
     );
   } catch (error) {
     if (error instanceof ApiError && error.status === 409) await requireNotOvertaken(attempt);

@@ -2,7 +2,7 @@
 import { ApiError, type ApiClient, type Operations } from '#libs/api-client';
 import { ComposeError, imageNameOf, type Plan } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import type { RegistryLogins } from './registry-logins.js';
 import { requestsAtOnce } from './stack-client.js';
 
@@ -61,26 +61,18 @@ async function storeAhead(api: ApiClient, { payloads }: Plan): Promise<void> {
  * or without git.
  */
 export function commitOf(directory: string): string | undefined {
-  const command = ['describe', '--always', '--dirty', '--abbrev=40', '--exclude=*'];
-  try {
-    return execFileSync('git', command, {
-      cwd: directory,
-      encoding: 'utf8',
-      stdio: 'pipe',
-      timeout: 10_000,
-    }).trim();
-  } catch {
-    return undefined;
-  }
+  const { status, stdout } = git(directory, 'describe', '--always', '--dirty', '--abbrev=40', '--exclude=*');
+  return status === 0 ? stdout.trim() : undefined;
 }
+
+const git = (cwd: string, ...words: string[]) =>
+  spawnSync('git', words, { cwd, encoding: 'utf8', timeout: 10_000 });
 
 /** For two results of `commitOf`. True only if `own` is known not to contain `other`, which a shallow clone may hide. */
 export function lacksCommit(directory: string, own: string | undefined, other: string | undefined): boolean {
   const [earlier, later] = [own, other].map((commit) => /^[0-9a-f]{7,}/.exec(commit ?? '')?.[0]);
   if (earlier === undefined || later === undefined || earlier === later) return false;
-  const git = (...words: string[]) =>
-    spawnSync('git', words, { cwd: directory, encoding: 'utf8', timeout: 10_000 });
-  if (git('merge-base', '--is-ancestor', earlier, later).status === 0) return true;
-  const isWhole = git('rev-parse', '--is-shallow-repository').stdout?.trim() === 'false';
-  return isWhole && git('merge-base', '--is-ancestor', later, earlier).status !== 0;
+  if (git(directory, 'merge-base', '--is-ancestor', earlier, later).status === 0) return true;
+  const isWhole = git(directory, 'rev-parse', '--is-shallow-repository').stdout?.trim() === 'false';
+  return isWhole && git(directory, 'merge-base', '--is-ancestor', later, earlier).status !== 0;
 }

@@ -1,6 +1,13 @@
 /** Formats a plan as text and as JSON. Neither includes the content of a secret or config. */
 import type { Operations } from '#libs/api-client';
-import { consequencesOf, type Plan, type ServicePlan, type Stack, type Warning } from '#libs/compose';
+import {
+  consequencesOf,
+  mayChange,
+  type Plan,
+  type ServicePlan,
+  type Stack,
+  type Warning,
+} from '#libs/compose';
 import { jobWriterLines, removalConsequences, takeoverConsequences } from '#libs/compose/changes';
 import { isHookVariable, isJob, memoized } from '#libs/model';
 import { columns } from '../output.js';
@@ -27,11 +34,7 @@ const fieldsShownMax = 6;
 
 export function changesAnything({ plan, prunes }: Pick<Report, 'plan' | 'prunes'>): boolean {
   const resources = plan.networks.length + plan.payloads.length + (prunes ? plan.leftovers.length : 0);
-  return (
-    resources > 0 ||
-    plan.formerModes.length > 0 ||
-    plan.services.some(({ action, needsBuild }) => action !== 'unchanged' || needsBuild)
-  );
+  return resources > 0 || plan.formerModes.length > 0 || plan.services.some(mayChange);
 }
 
 export function planLines(report: Report, isDetailed: boolean): string[] {
@@ -47,7 +50,7 @@ export function planLines(report: Report, isDetailed: boolean): string[] {
     [prunes ? plan.leftovers.length : 0, 'to remove'],
     [count('unchanged'), 'unchanged'],
   ].filter(([number]) => number !== 0);
-  const changing = plan.services.filter(({ action, needsBuild }) => action !== 'unchanged' || needsBuild);
+  const changing = plan.services.filter(mayChange);
   const services = columns(changing.map((each) => [each.service.key, actionText(each)])).flatMap(
     (line, index) => [
       line,
@@ -127,7 +130,7 @@ function consequencesIn({ plan, prunes, fit }: Report): Map<ServicePlan['service
     plan.services.map((each, index) => {
       const stopsFirst = fit?.services.find(({ name }) => name === each.spec.Name)?.stopsFirst;
       const own = consequencesOf(each, plan.data, stopsFirst);
-      if (isJob(each.spec) && (each.action !== 'unchanged' || each.needsBuild))
+      if (isJob(each.spec) && mayChange(each))
         own.push(...jobWriterLines(each.spec, all, dependentsOf(each, plan.services)));
       return [each.service, [...own, ...takeoverConsequences(changes[index]!, all)]];
     }),

@@ -1,5 +1,5 @@
 /** The plan's lines that announce a snapshot and what it leaves out, or explain why the user should take one or cannot. */
-import type { Plan, ServicePlan } from '#libs/compose';
+import { mayChange, type Plan, type ServicePlan } from '#libs/compose';
 import { isJob, settingsOf } from '#libs/model';
 
 const takesSnapshot = (
@@ -61,10 +61,10 @@ export function snapshotAdvice(
   if (volumes.length === 0) return [];
   const writes = (each: ServicePlan): boolean => volumes.some(({ name }) => isWrittenBy(each, name));
   const [reason] = services.flatMap((each) => {
-    const { action, needsBuild, keepsImage, spec, differences, service } = each;
+    const { needsBuild, keepsImage, spec, differences, service } = each;
     if (settingsOf(spec).preview.isScrub) return [];
     if (isJob(spec))
-      return (action !== 'unchanged' || needsBuild) && settingsOf(spec).cron.schedule === undefined
+      return mayChange(each) && settingsOf(spec).cron.schedule === undefined
         ? `Job ${service.key} will run`
         : [];
     const hasNewImage = needsBuild || (!keepsImage && differences.some(({ field }) => field === 'image'));

@@ -1,7 +1,15 @@
 /** Reads one stack through the Docker API, for its plan. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import { stackLabel, type PayloadKind, type Stack } from '#libs/compose';
-import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
+import {
+  stackLabel,
+  type ClusterState,
+  type LiveNetwork,
+  type LivePayload,
+  type LiveService,
+  type LiveTask,
+  type PayloadKind,
+  type Stack,
+} from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
 import { isCommandRun } from '#libs/model';
 
@@ -11,11 +19,11 @@ type Summary = Operations['listServices']['response']['items'][number];
 export const requestsAtOnce = 4;
 
 export class StackClient {
-  readonly api: ApiClient;
+  readonly #api: ApiClient;
   readonly #stack: Stack;
 
   constructor(api: ApiClient, stack: Stack) {
-    this.api = api;
+    this.#api = api;
     this.#stack = stack;
   }
 
@@ -67,7 +75,7 @@ export class StackClient {
       else if (kind === 'config') live.isOutdated = spec.Data !== live.Spec.Data;
       else
         live.isOutdated = (
-          await this.api.call('compareSecret', { params: { name: live.ID }, body: { data: spec.Data } })
+          await this.#api.call('compareSecret', { params: { name: live.ID }, body: { data: spec.Data } })
         ).changed;
     });
     return payloads;
@@ -78,7 +86,7 @@ export class StackClient {
     const summaries = new Map<string, Summary>();
     let after: string | undefined;
     do {
-      const page = await this.api.call('listServices', { query: { stack: this.#stack.name, after } });
+      const page = await this.#api.call('listServices', { query: { stack: this.#stack.name, after } });
       for (const summary of page.items) summaries.set(summary.id, summary);
       after = page.next;
     } while (after !== undefined);
@@ -91,6 +99,6 @@ export class StackClient {
 
   #list<T>(noun: string, filters: Record<string, string[]>): Promise<T[]> {
     const status = noun === 'services' || undefined;
-    return this.api.json<T[]>('GET', `/${noun}`, { query: { filters: JSON.stringify(filters), status } });
+    return this.#api.json<T[]>('GET', `/${noun}`, { query: { filters: JSON.stringify(filters), status } });
   }
 }

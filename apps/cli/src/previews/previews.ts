@@ -10,6 +10,7 @@ import { printJson } from '../print-json.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { watchToEnd } from '../stacks/watch.js';
 import { UserError } from '../user-error.js';
+import { readDeployment } from '../stacks/deployments.js';
 
 export type Preview = Operations['getPreview']['response'];
 type Policy = Operations['setPreviewPolicy']['request']['body'];
@@ -92,7 +93,7 @@ export async function resetPreview(name: string, { projectName }: { projectName?
   const params = await find(api, name, projectName);
   if (params === undefined) throw new UserError(`there is no preview ${name}. See "enxame preview ls"`);
   const { stack } = await untilOpen(api, await api.call('resetPreview', { params }), terminal);
-  const deployment = await unless(404, api.call('getDeployment', { params: { stack, number: 'latest' } }));
+  const deployment = await unless(404, readDeployment(api, stack, 'latest'));
   if (deployment) await watchToEnd(api, deployment, terminal, {});
   terminal.print(...linkLines(await api.call('getPreview', { params })));
 }

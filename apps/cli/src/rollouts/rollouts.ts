@@ -14,6 +14,7 @@ import {
   type Rollout,
   type RolloutRecord,
 } from './rollout-lines.js';
+import { unless } from '../deploy/existing-data.js';
 
 interface Output {
   json: boolean;
@@ -123,12 +124,7 @@ async function watch(
   const params = { service: first.service };
   for (let shown = ''; ; await sleep(pollMs)) {
     const own = await retryDuringOutage(() => client.call('getRolloutRecord', { params: { id } }));
-    const latest = await retryDuringOutage(() => client.call('getRollout', { params })).catch(
-      (error: unknown) => {
-        if (!(error instanceof ApiError) || error.status !== 404) throw error;
-        return undefined;
-      },
-    );
+    const latest = await retryDuringOutage(() => unless(404, client.call('getRollout', { params })));
     const exitCode = untilPromotion && own.waitsFor === 'promotion' ? 0 : exitCodeOf(own, latest);
     if (exitCode !== undefined) {
       process.exitCode = exitCode;

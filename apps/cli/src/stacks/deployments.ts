@@ -19,6 +19,12 @@ export function origin(): { client: string; requestId: string } {
   return { client: `${user ? `${user}@` : ''}${hostname()}`.slice(0, 100), requestId: randomUUID() };
 }
 
+export const readDeployment = (
+  api: ApiClient,
+  stack: string,
+  number: number | 'latest',
+): Promise<Deployment> => api.call('getDeployment', { params: { stack, number: String(number) } });
+
 /** Returns the deployment when it has changed, at `untilMs` or after `pollSecondsMax`, whichever comes first. */
 export function nextVersion(api: ApiClient, { stack, number, version }: Deployment, untilMs: number) {
   const wait = Math.max(0, Math.min(pollSecondsMax, Math.ceil((untilMs - performance.now()) / 1_000)));
@@ -38,8 +44,7 @@ export async function awaitTurn(
 ): Promise<number> {
   const untilMs = deadlineOf(timeout);
   for (;;) {
-    const params = { stack, number: 'latest' };
-    let latest = await retryDuringOutage(() => unless(404, api.call('getDeployment', { params })));
+    let latest = await retryDuringOutage(() => unless(404, readDeployment(api, stack, 'latest')));
     if (latest?.state !== 'running') return latest?.number ?? 0;
     const { number, author, message, cancelledBy } = latest;
     const whose = `deployment ${number} of ${stack} by ${author}${message ? ` (${message})` : ''}`;

@@ -9,7 +9,15 @@ import { printJson } from '../print-json.js';
 import { retryDuringOutage, retryDuringRestart } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
 import { awaitStandbys } from '../volumes/standby-wait.js';
-import { awaitTurn, deadlineOf, nextVersion, origin, type Deployment, type Step } from './deployments.js';
+import {
+  awaitTurn,
+  deadlineOf,
+  nextVersion,
+  origin,
+  readDeployment,
+  type Deployment,
+  type Step,
+} from './deployments.js';
 import { checkImages } from './missing-images.js';
 import { cancelResult, historyLines, stackListLines, statusLines, undoPlanLines } from './stack-lines.js';
 import { reportDetached, watchToEnd } from './watch.js';
@@ -20,9 +28,6 @@ interface Output {
   json: boolean;
 }
 
-const latestOf = (api: ApiClient, stack: string): Promise<Deployment> =>
-  api.call('getDeployment', { params: { stack, number: 'latest' } });
-
 export async function listStacks({ json }: Output): Promise<void> {
   const list = await apiClient().call('listStacks');
   if (json) printJson(list);
@@ -31,7 +36,7 @@ export async function listStacks({ json }: Output): Promise<void> {
 
 export async function showStatus(stack: string, { json, watch }: Output & { watch: boolean }): Promise<void> {
   const api = apiClient();
-  const read = (): Promise<Deployment> => latestOf(api, stack);
+  const read = (): Promise<Deployment> => readDeployment(api, stack, 'latest');
   let deployment = await (watch ? retryDuringRestart(read) : read());
   if (watch && !json) {
     const terminal = new Terminal(process.stdout);
@@ -58,8 +63,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
 /** An automatic undo may have succeeded, so its own lines do not explain the exit code. */
 async function causeLines(api: ApiClient, { stack, causedBy }: Deployment): Promise<string[]> {
   if (causedBy === undefined) return [];
-  const params = { stack, number: String(causedBy) };
-  const reason = (await unless(404, api.call('getDeployment', { params })))?.reason;
+  const reason = (await unless(404, readDeployment(api, stack, causedBy)))?.reason;
   return reason === undefined ? [] : ['', printable(`Deployment ${causedBy} failed: ${reason}`)];
 }
 
@@ -147,7 +151,7 @@ export async function undo(stack: string, options: UndoOptions): Promise<void> {
   const deployment = await retryDuringOutage(() => api.call('undoStack', { params, body })).catch(
     async (error: unknown) => {
       if (!(error instanceof ApiError) || error.status !== 409) throw error;
-      const other = await latestOf(api, stack);
+      const other = await readDeployment(api, stack, 'latest');
       const hasData = other.steps.some(({ kind }) => kind === 'volume');
       // An automatic undo leaves changes by hand alone, so it is not the same.
       const isSame =

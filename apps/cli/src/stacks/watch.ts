@@ -6,7 +6,7 @@ import type { Terminal } from '../deploy/terminal.js';
 import { columns } from '../output.js';
 import { retryDuringOutage } from '../retry-outage.js';
 import { UserError } from '../user-error.js';
-import { deadlineOf, nextVersion, type Deployment, type Step } from './deployments.js';
+import { deadlineOf, nextVersion, readDeployment, type Deployment, type Step } from './deployments.js';
 import { hasOwnReason, printFailure, printSuccess } from './result.js';
 import { progressText, shortName } from './stack-lines.js';
 
@@ -69,14 +69,13 @@ export async function watchToEnd(
   };
   let ended = await follow(started);
   while (ended.undoneBy !== undefined) {
-    const params = { stack, number: String(ended.undoneBy) };
-    const undo = await retryDuringOutage(() => api.call('getDeployment', { params }));
+    const { undoneBy } = ended;
+    const undo = await retryDuringOutage(() => readDeployment(api, stack, undoneBy));
     terminal.print('', `Returning to deployment ${undo.restores}`);
     ended = await follow(undo);
   }
   if (ended.causedBy !== undefined) {
-    const params = { stack, number: String(ended.causedBy) };
-    const cause = await api.call('getDeployment', { params }).catch(() => undefined);
+    const cause = await readDeployment(api, stack, ended.causedBy).catch(() => undefined);
     const isBack = ended.state === 'succeeded';
     if (started.causedBy !== undefined && cause?.reason)
       terminal.print(`Deployment ${cause.number}: ${cause.reason}`);

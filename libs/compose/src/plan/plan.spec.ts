@@ -48,12 +48,7 @@ describe('planning a stack', () => {
       1,
       1,
     ]);
-    const {
-      services,
-      data: _data,
-      networkNames: _names,
-      ...others
-    } = planStack(stack, deployed(stack), imagesOf(stack));
+    const { services, data: _data, ...others } = planStack(stack, deployed(stack), imagesOf(stack));
     expect([services[0]?.action, others]).to.deep.equal([
       'unchanged',
       { networks: [], payloads: [], leftovers: [], departed: [], formerModes: [], warnings: [] },

@@ -1,24 +1,41 @@
 /** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
 import {
-  formerName,
-  parkedLabel,
-  hookNameOf,
   bridgeNetwork,
+  formerName,
+  hookNameOf,
   hostNetwork,
   isJob,
+  parkedLabel,
   plainVolumeLabel,
   routeSecretsOf,
   serviceLabels,
+  type ContainerSpec,
+  type Mount,
+  type NetworkSpec,
+  type ServiceSpec,
 } from '#libs/model';
-import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
-import { imageLabel, stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
-import type { StackPayload } from '../convert/stack.js';
+import {
+  imageLabel,
+  stackLabel,
+  type PayloadKind,
+  type ResourceKind,
+  type Stack,
+  type StackPayload,
+} from '../convert/stack.js';
 import { publishedPortsOf } from './changes.js';
-import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
-import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
+import {
+  hasFailed,
+  isActive,
+  isRunComplete,
+  tasksOfRun,
+  type ClusterState,
+  type LiveNetwork,
+  type LivePayload,
+  type LiveService,
+} from './cluster.js';
 import { isBackedUp } from './consequences.js';
 import {
   claimsVolume,
@@ -47,8 +64,6 @@ export interface Plan {
   departed: ServiceSpec[];
   /** Stopped services that keep the anonymous volumes of another mode. The deployment's success removes them. */
   formerModes: string[];
-  /** The cluster's networks by their IDs, which is how live specs name them. */
-  networkNames: Names['networks'];
   data: DataPlan[];
   warnings: Warning[];
 }
@@ -138,7 +153,6 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       .filter((name) =>
         cluster.services.some(({ Spec }) => Spec.Name === name && Spec.Labels?.[parkedLabel]),
       ),
-    networkNames: names.networks,
     data: planData(planned, departed, cluster),
     warnings: portWarnings,
   };
@@ -331,7 +345,7 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
 }
 
 /** Whether a service is unchanged, ignoring its status and the autoscaler's changes. */
-export function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
+function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
   const essence = (live: LiveService | undefined): unknown =>
     live && [
       live.ID,

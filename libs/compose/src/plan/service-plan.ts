@@ -16,3 +16,7 @@ export interface ServicePlan {
   spec: ServiceSpec;
   differences: Difference[];
 }
+
+/** False only if the deployment is certain to leave the service as it is. */
+export const mayChange = ({ action, needsBuild }: ServicePlan): boolean =>
+  action !== 'unchanged' || needsBuild;

@@ -12,7 +12,7 @@
  */
 import { memoized } from '#libs/model';
 import type { Match, Route, Rule, Scheme } from '../contract.js';
-import { hostsOf, matchersOf, reduce, requires, wildcardOf } from '../rules/match.js';
+import { byPriority, hostsOf, matchersOf, reduce, requires, wildcardOf } from '../rules/match.js';
 import { backendName, notFoundBackend } from './names.js';
 import { digest, hex } from './text.js';
 
@@ -132,11 +132,6 @@ function* contendersByPath(candidates: readonly Candidate[]): Iterable<[string, 
     const above = lengths.flatMap((length) => byPath.get(path.slice(0, length)) ?? []);
     yield [path, [...new Set([...above, ...everywhere])].sort(byPriority)];
   }
-}
-
-/** Equal priorities go to the later name, as in Traefik's sorting, so that every gateway picks the same route. */
-function byPriority(a: Candidate, b: Candidate): number {
-  return b.priority - a.priority || (a.route.name < b.route.name ? 1 : -1);
 }
 
 function settle(

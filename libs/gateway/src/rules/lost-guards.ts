@@ -1,5 +1,6 @@
 /** Tries the requests that a guard stops today against other routes, in the order in which the gateway would. Pure. */
 import type { Match, Route, Rule, Scheme } from '../contract.js';
+import { byPriority } from './match.js';
 
 /** A request that meets the conditions of one rule, and no others. */
 interface Request {
@@ -20,9 +21,7 @@ export function siteThatLosesGuard(
   isGuarded: (route: Route) => boolean,
 ): string | undefined {
   const [old, next] = [before, after].map((routes) =>
-    routes
-      .flatMap((route) => route.rules.map((rule) => ({ route, ...rule })))
-      .sort((a, b) => b.priority - a.priority || (a.route.name < b.route.name ? 1 : -1)),
+    routes.flatMap((route) => route.rules.map((rule) => ({ route, ...rule }))).sort(byPriority),
   );
   const isBare = ({ route }: { route: Route }): boolean =>
     !isGuarded(route) && Boolean(route.target ?? route.isClosed);

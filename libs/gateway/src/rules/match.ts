@@ -1,5 +1,5 @@
 /** Static analysis of a rule's condition, without a request. */
-import type { Match } from '../contract.js';
+import type { Match, Route } from '../contract.js';
 
 export type Matcher = Exclude<Match, { kind: 'all' | 'any' | 'not' }>;
 
@@ -40,4 +40,11 @@ export function reduce(match: Match, decide: (matcher: Matcher) => boolean | und
 /** Whether every request that matches satisfies at least one matcher of these kinds. */
 export function requires(match: Match, kinds: readonly Matcher['kind'][]): boolean {
   return reduce(match, ({ kind }) => (kinds.includes(kind) ? false : undefined)) === false;
+}
+
+type Ranked = { priority: number; route: Pick<Route, 'name'> };
+
+/** Equal priorities go to the later name, as in Traefik's sorting, so that every gateway picks the same route. */
+export function byPriority(a: Ranked, b: Ranked): number {
+  return b.priority - a.priority || (a.route.name < b.route.name ? 1 : -1);
 }

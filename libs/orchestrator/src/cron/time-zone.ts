@@ -2,9 +2,6 @@
 import { invalidArgument, memoized, suggestion } from '#libs/model';
 import { parseZoneFile } from './zone-file.js';
 
-/** Clocks change only at whole quarters of an hour. */
-const quarterMs = 15 * 60_000;
-const offsetsKeptMax = 1000;
 /** By lower-case name. Creating a formatter takes a millisecond, and there are only a few hundred zones. */
 const zones = new Map<string, TimeZone>();
 const parsed = memoized((file: Buffer) => ({ offsets: parseZoneFile(file) }));
@@ -14,7 +11,6 @@ export class TimeZone {
   readonly name: string;
   /** Undefined for UTC, so that the time zone database is loaded only when it is needed. */
   readonly #format: Intl.DateTimeFormat | undefined;
-  readonly #offsetsMs = new Map<number, number>();
   /** The name as the database spells it. */
   readonly #fileName: string = 'UTC';
 
@@ -50,15 +46,7 @@ export class TimeZone {
     const file = readFile(this.name) ?? readFile(this.#fileName);
     const offsets = file && parsed(file).offsets;
     if (offsets !== undefined) return offsets(atMs);
-    const quarter = Math.floor(atMs / quarterMs);
-    let offsetMs = this.#offsetsMs.get(quarter);
-    if (offsetMs === undefined) {
-      const [, sign, hours = 0, minutes = 0] =
-        /GMT([+-])(\d+):(\d+)/.exec(this.#format.format(quarter * quarterMs)) ?? [];
-      offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
-      if (this.#offsetsMs.size >= offsetsKeptMax) this.#offsetsMs.clear();
-      this.#offsetsMs.set(quarter, offsetMs);
-    }
-    return offsetMs;
+    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(this.#format.format(atMs)) ?? [];
+    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
   }
 }

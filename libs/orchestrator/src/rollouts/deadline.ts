@@ -1,8 +1,7 @@
 /** The time limits of a rollout: `enxame.rollout.deadline`, and those that a deployment adds. */
 import {
   formatDuration,
-  isTerminal,
-  isWanted,
+  isJob,
   portWaitOf,
   taskNameOf,
   type ClusterView,
@@ -10,7 +9,7 @@ import {
   type Task,
 } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { isLive, mayRunUnseen } from '../task-predicates.js';
+import { isLive, mayRunUnseen, runs } from '../task-predicates.js';
 import { ownTime } from '../term.js';
 import { holdOn } from '../volumes/stack-snapshots.js';
 import { limits, shortWaitMsOf } from './limits.js';
@@ -35,19 +34,14 @@ export function hasPassed(
   ms: number,
 ): boolean {
   if (latestRollout(board.service).state !== 'running') return true;
-  const endMs = timerStartMs(board, timer) + ms;
-  if (endMs > board.input.nowMs) board.wakeAt(endMs);
-  return endMs <= board.input.nowMs;
+  return board.hasReached(timerStartMs(board, timer) + ms);
 }
 
 /** Why a task of the service cannot start: it lacks a node, an image, a volume or a dependency. */
 export function blockageOf(view: ClusterView, service: Readonly<Service>): string | undefined {
   const { id, spec, revisionId } = service;
-  const live = view.tasksOfService(id).filter((task) => isWanted(task) && !isTerminal(task.status.state));
-  const unseen =
-    spec.Mode?.ReplicatedJob || spec.Mode?.GlobalJob
-      ? live.find((task) => mayRunUnseen(view, task))
-      : undefined;
+  const live = view.tasksOfService(id).filter(isLive);
+  const unseen = isJob(spec) ? live.find((task) => mayRunUnseen(view, task)) : undefined;
   if (unseen !== undefined)
     return `waiting for ${view.nodes.get(unseen.nodeId!)!.description.hostname}, which is down and may still run it`;
   if (live.length === 0 && (spec.Mode?.Global || spec.Mode?.GlobalJob)) {
@@ -100,7 +94,7 @@ function stallOf(board: ServiceBoard, limitMs: number): string | undefined {
   let progressAtMs = waitBeganAtMs(board, awaited);
   for (const task of tasks) {
     if (task.cause === 'drain') progressAtMs = Math.max(progressAtMs, ownTime(input, task, task.createdAtMs));
-    const hasRun = (isWanted(task) && task.status.state === 'running') || task.status.upMs !== undefined;
+    const hasRun = runs(task) || task.status.upMs !== undefined;
     if (hasRun) progressAtMs = Math.max(progressAtMs, startedAtMsOf(board, task) + delayMs);
   }
   return missedDeadline(board, progressAtMs, limitMs, awaited);
@@ -121,13 +115,8 @@ export function missedDeadline(
   limitMs: number,
   awaited: Readonly<Task> | undefined,
 ): string | undefined {
-  const { nowMs, term } = board.input;
   // Nothing could progress while the cluster was off or had no leader.
-  const endMs = Math.max(progressAtMs, term?.sinceMs ?? 0) + limitMs;
-  if (endMs > nowMs) {
-    board.wakeAt(endMs);
-    return undefined;
-  }
+  if (!board.hasReached(Math.max(progressAtMs, board.input.term?.sinceMs ?? 0) + limitMs)) return undefined;
   const reason = `no progress for ${formatDuration(limitMs)}`;
   if (awaited === undefined) return reason;
   const { state, error = awaited.waitsFor } = awaited.status;

@@ -1,7 +1,6 @@
 /** Ends rollouts, and handles failed updates. */
 import { isWanted, type Change, type Rollout, type Service, type Task } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';
-import { givesUpUndo } from './failed-undo.js';
 import {
   amended,
   holdsEarlierPorts,
@@ -9,11 +8,13 @@ import {
   latestRollout,
   leavesProven,
   rolloutRules,
+  undoesProven,
   type Failure,
 } from './record.js';
 import { isStandIn, mustFollow } from './stand-ins.js';
 import { isOnTrial, taskFailure } from './status.js';
 import { isJustRestarted } from './uptime.js';
+import { isWriter } from '../task-data.js';
 
 export function end(board: ServiceBoard, ending: Partial<Rollout>): void {
   const { service, input } = board;
@@ -47,6 +48,19 @@ export function failUpdate(board: ServiceBoard, failure: Failure, mustGoBack = f
     withdrawUnproven(board);
   }
   endSplit(board);
+}
+
+/**
+ * True if a failed undo returns to the working version that it left. If the undo's version has had the service's data to
+ * itself, it may have converted the data, so the deployment or the user must decide.
+ */
+function givesUpUndo(board: ServiceBoard): boolean {
+  const { input, service } = board;
+  if (!undoesProven(service) || rolloutRules(service).failureAction === 'continue') return false;
+  return (
+    board.tasks().some((task) => isWanted(task) && !board.isCurrent(task) && board.isRunning(task)) ||
+    !board.tasks().some((task) => isWriter(input.view, task) || task.status.container?.hasAnonymousVolumes)
+  );
 }
 
 /** Fails and pauses a rollout that cannot go back, for a reason that only the manager knows. */

@@ -5,7 +5,6 @@
 import {
   FeatureTable,
   shownServiceSpec,
-  shownTaskSpec,
   type Change,
   type ClusterView,
   type ObjectMeta,
@@ -15,9 +14,8 @@ import {
   type Service,
   type ServiceId,
   type ServiceSpec,
-  type TaskSpec,
 } from '#libs/model';
-import { canonical, TemplateComparison, withDigest } from '../template.js';
+import { canonical, TemplateComparison, templateText, withDigest } from '../template.js';
 import { hasUntriedPorts, isProven, latestRollout } from './record.js';
 import { withoutRolloutLabels } from './restored-spec.js';
 
@@ -172,9 +170,9 @@ export function specOfRevision(view: ClusterView, service: Readonly<Service>, id
   if (templates.sameButForConstraints(id, revisionId)) return spec;
   if (previousSpec && previousRevisionId && templates.sameButForConstraints(id, previousRevisionId))
     return previousSpec;
-  const template = canonical(shownTaskSpec(revision.taskTemplate));
+  const template = templateText(revision.taskTemplate);
   const past = pastSpecsOf(view, service.id).findLast(
-    (row) => canonical(shownTaskSpec(row.spec.TaskTemplate)) === template,
+    (row) => templateText(row.spec.TaskTemplate) === template,
   );
   // The revision's own copy of the labels is the last resort, because it misses later changes to them.
   return past?.spec ?? { ...spec, Labels: revision.serviceLabels, TaskTemplate: revision.taskTemplate };
@@ -183,7 +181,6 @@ export function specOfRevision(view: ClusterView, service: Readonly<Service>, id
 function entryRestoredBy(past: readonly HistoryEntry[], spec: ServiceSpec): HistoryEntry | undefined {
   const [exact, loose] = [essenceOf(spec), essenceOf(withoutRolloutLabels(spec))];
   const digest = spec.TaskTemplate.ContainerSpec?.Image?.split('@')[1];
-  const templateOf = (template: TaskSpec): string => canonical(shownTaskSpec(template));
   return (
     past.findLast((row) => essenceOf(row.spec) === exact) ??
     past.findLast((row) => essenceOf(withoutRolloutLabels(row.spec)) === loose) ??
@@ -191,7 +188,8 @@ function entryRestoredBy(past: readonly HistoryEntry[], spec: ServiceSpec): Hist
     (digest === undefined
       ? undefined
       : past.findLast(
-          (row) => templateOf(withDigest(row.spec.TaskTemplate, digest)) === templateOf(spec.TaskTemplate),
+          (row) =>
+            templateText(withDigest(row.spec.TaskTemplate, digest)) === templateText(spec.TaskTemplate),
         ))
   );
 }

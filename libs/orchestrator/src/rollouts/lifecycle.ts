@@ -194,12 +194,9 @@ function planWatchedPorts(board: ServiceBoard, hasRun: boolean): void {
     else end(board, { state: 'failed', ...ports.failure });
   } else if (ports.is === 'open') {
     if (hasRun) endProven(board, ports, 'watching');
-    if (
-      latestRollout(board.service).state === 'running' &&
-      latestRollout(board.service).stage === 'watching' &&
-      !latestRollout(board.service).arePortsChecked &&
-      board.tasks().some((task) => isWanted(task) && board.isRunning(task))
-    )
+    const { state, stage, arePortsChecked } = latestRollout(board.service);
+    const isServed = board.tasks().some((task) => isWanted(task) && board.isRunning(task));
+    if (state === 'running' && stage === 'watching' && !arePortsChecked && isServed)
       board.patchService(amended(board.service, { arePortsChecked: true }));
   }
 }

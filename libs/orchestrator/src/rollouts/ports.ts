@@ -215,7 +215,7 @@ function judgeEntrance(
     if (finding.is === 'portless') return fail(portless);
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
-      if (!isPast(board, finding.sinceMs + limits.shortWaitMs)) return [{ is: 'waiting', blocks }];
+      if (!board.hasReached(finding.sinceMs + limits.shortWaitMs)) return [{ is: 'waiting', blocks }];
       // Ending the rollout would send the clients to a port that nobody has seen open.
       return fail(
         noAnswer(board, task),
@@ -224,7 +224,7 @@ function judgeEntrance(
     }
     if (mayFollow && !isWaiting(task) && (finding.is === 'closed' || servedBy === 'some')) return [];
     const { endMs, limitMs } = limitOf(board, task, finding);
-    if (isPast(board, endMs)) return fail(faultReason(board, task, finding, { kind, limitMs }));
+    if (board.hasReached(endMs)) return fail(faultReason(board, task, finding, { kind, limitMs }));
     return [{ is: 'waiting', blocks, port: finding.port }];
   });
 }
@@ -262,11 +262,6 @@ function isKept({ service }: ServiceBoard, task: Readonly<Task>): boolean {
   const { id, kind } = latestRollout(service);
   if (task.rolloutId === id || isWaiting(task)) return false;
   return keepsTasks(service) || (kind !== 'rollback' && task.revisionId !== service.revisionId);
-}
-
-function isPast(board: ServiceBoard, atMs: number): boolean {
-  if (atMs > board.input.nowMs) board.wakeAt(atMs);
-  return atMs <= board.input.nowMs;
 }
 
 function actionFor(board: ServiceBoard, { kind, servedBy, isAdded }: Entrance, task: Readonly<Task>): Action {

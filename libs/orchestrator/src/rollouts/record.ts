@@ -5,7 +5,6 @@
 import {
   canScaleToZero,
   isJob,
-  shownTaskSpec,
   type RevisionId,
   type Rollout,
   type Service,
@@ -15,7 +14,7 @@ import {
   type UpdateConfig,
 } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
-import { canonical, unconstrained } from '../template.js';
+import { templateText, unconstrained } from '../template.js';
 import { movesPorts } from './moved-ports.js';
 import { rolloutSettings } from './settings.js';
 import { dockerStatusOf } from './status.js';
@@ -78,8 +77,7 @@ export function isPausedRescue(service: Readonly<Service>): boolean {
   return isRescue(service) && isProven(service) && latestRollout(service).stage === 'paused';
 }
 
-const programOf = ({ TaskTemplate }: ServiceSpec): string =>
-  canonical(shownTaskSpec(unconstrained(TaskTemplate)));
+const programOf = ({ TaskTemplate }: ServiceSpec): string => templateText(unconstrained(TaskTemplate));
 
 /** True if the latest rollout is for a change that replaces no task, such as that of a label. */
 export function keepsTasks(service: Readonly<Service>): boolean {

@@ -54,10 +54,7 @@ function isBusy(board: ServiceBoard, task: Readonly<Task>, { delayMs }: UpdateRu
   if (!takesTurn(board, task)) return board.isCurrent(task) && isUnderWay(board, task);
   if (!endedByItself(task)) return isWanted(task) && !hasRunFor(board, task, delayMs);
   // A crash does not cut the delay short, or a bad version would spread faster than a good one.
-  const endMs = startedAtMsOf(board, task) + delayMs;
-  if (delayMs === 0 || endMs <= board.input.nowMs) return false;
-  board.wakeAt(endMs);
-  return true;
+  return delayMs !== 0 && !board.hasReached(startedAtMsOf(board, task) + delayMs);
 }
 
 /**
@@ -115,10 +112,10 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
   const successor = board.create({
     slot: example.slot,
-    ...(board.isGlobal && example.nodeId !== undefined ? { nodeId: example.nodeId } : {}),
+    nodeId: board.isGlobal ? example.nodeId : undefined,
     cause: 'update',
     revisionId: board.service.revisionId,
-    ...(awaited === undefined ? {} : { startGate: { afterTask: awaited.id } }),
+    startGate: awaited && { afterTask: awaited.id },
   });
   // Before a rollback the data may have been set back, and the version that it leaves must not start on that.
   const mayRestart = !mustFollow(board, successor) && latestRollout(board.service).kind !== 'rollback';

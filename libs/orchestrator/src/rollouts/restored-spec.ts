@@ -8,14 +8,13 @@ import {
   formatBindings,
   serviceLabels,
   settingsOf,
-  shownTaskSpec,
   stackLabel,
   tokenStackLabel,
   withGuardsOf,
   type Label,
   type ServiceSpec,
 } from '#libs/model';
-import { canonical } from '../template.js';
+import { templateText } from '../template.js';
 import { keptFields, type WayBack } from './kept-fields.js';
 import { exclusiveRefusal, sideBySideRefusal } from './settings.js';
 
@@ -67,7 +66,7 @@ function withOwnerOf(current: Readonly<ServiceSpec>, earlier: Readonly<ServiceSp
 }
 
 function hasSameTasks(a: Readonly<ServiceSpec>, b: Readonly<ServiceSpec>): boolean {
-  return canonical(shownTaskSpec(a.TaskTemplate)) === canonical(shownTaskSpec(b.TaskTemplate));
+  return templateText(a.TaskTemplate) === templateText(b.TaskTemplate);
 }
 
 /**

@@ -5,7 +5,6 @@ import {
   memoized,
   serviceLabels,
   settingsOf,
-  shownTaskSpec,
   type Labelled,
   type Objections,
   type RolloutProgress,
@@ -14,7 +13,7 @@ import {
 } from '#libs/model';
 import { hasWritableData } from '../task-data.js';
 import { holdsAnonymousVolumes } from '../task-predicates.js';
-import { canonical } from '../template.js';
+import { templateText } from '../template.js';
 
 export interface RolloutSettings {
   /** Undefined for a rolling update as in Swarm. */
@@ -74,9 +73,10 @@ export function exclusiveRefusal(
 
 export function* rolloutRule({ view, spec, before }: RuleInput): Objections {
   const { strategy } = settingsOf(spec).rollout;
-  const templateOf = ({ TaskTemplate }: ServiceSpec): string => canonical(shownTaskSpec(TaskTemplate));
   const replaced =
-    strategy && before && templateOf(before.spec) !== templateOf(spec) ? view.tasksOfService(before.id) : [];
+    strategy && before && templateText(before.spec.TaskTemplate) !== templateText(spec.TaskTemplate)
+      ? view.tasksOfService(before.id)
+      : [];
   const refusal =
     strategy && (sideBySideRefusal(spec) ?? exclusiveRefusal(spec, replaced.some(holdsAnonymousVolumes)));
   if (refusal) yield labels.strategy.invalid(spec, refusal);

@@ -164,8 +164,8 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   });
   if (!isOver) return;
   const listenedAtMs = (term?.sinceMs ?? 0) + Math.min(stepTimeMs, limits.newLeaderMs);
-  if (listenedAtMs > nowMs) board.wakeAt(listenedAtMs);
-  else if (rollout.phase === 'testing') finishStep(board, rollout);
+  if (!board.hasReached(listenedAtMs)) return;
+  if (rollout.phase === 'testing') finishStep(board, rollout);
   // Start a new window, so that hours of good requests do not hide a failure that starts later.
   else if (result.verdict === 'pass')
     board.patchService({ rollout: { ...rollout, windowMs: nowMs, waited: undefined } });

@@ -55,7 +55,5 @@ export function startedAtMsOf({ input }: ServiceBoard, task: Readonly<Task>): nu
 function hasRunByLeadersClock(board: ServiceBoard, task: Readonly<Task>, ms: number): boolean {
   const { nowMs } = board.input;
   if (task.runningAtMs === undefined) board.patchTask(task, { runningAtMs: nowMs });
-  const endMs = (task.runningAtMs === undefined ? nowMs : startedAtMsOf(board, task)) + ms;
-  if (endMs > nowMs) board.wakeAt(endMs);
-  return endMs <= nowMs;
+  return board.hasReached((task.runningAtMs === undefined ? nowMs : startedAtMsOf(board, task)) + ms);
 }

@@ -57,8 +57,6 @@ export function isWakingStableVersion(board: ServiceBoard, { order, tasks }: Slo
   if (order !== 1 || !mayHaveSlept(service) || rolloutRules(service).order !== 'start-first') return false;
   const task = tasks.findLast(isWanted);
   if (task?.cause !== 'scale' || task.revisionId !== service.stableRevisionId) return false;
-  const endMs = ownTime(input, task, task.createdAtMs) + limits.wakingMs;
-  if (!isLive(task) || board.isRunning(task) || isUnplaceable(task) || input.nowMs >= endMs) return false;
-  board.wakeAt(endMs);
-  return true;
+  if (!isLive(task) || board.isRunning(task) || isUnplaceable(task)) return false;
+  return !board.hasReached(ownTime(input, task, task.createdAtMs) + limits.wakingMs);
 }

@@ -3,7 +3,6 @@
  * leader's term. Pure.
  */
 import {
-  isWanted,
   loadPeriodMs,
   scaleRangeOf,
   serviceLabels,
@@ -29,6 +28,7 @@ import { withDecision } from './replica-count.js';
 import { ServiceScaler, type Verdict } from './service-scaler.js';
 import { scaleSettingsOf, type ScaleSettings } from './settings.js';
 import type { Tasks } from './task-metrics.js';
+import { runs } from '../task-predicates.js';
 
 export interface Gateways {
   /** The newest report of each gateway that still reports. */
@@ -59,25 +59,27 @@ export class Autoscaler {
   /** Returns the changes that start services for held requests. They must not wait for the next `plan`. */
   noteTraffic(view: ClusterView, report: TrafficReport, nowMs: number): Change[] {
     return Object.entries(report.services).flatMap(([id, { held }]) => {
-      const service = view.services.get(id);
-      if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
-      this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
-      if (held === 0 || wantedReplicas(service) !== 0) return [];
       const reason = held === 1 ? 'a request is waiting' : `${held} requests are waiting`;
-      return [scaleTo(service, { to: 1, reason, atMs: nowMs })];
+      return this.#noteUse(view.services.get(id), nowMs, held !== 0 && reason);
     });
   }
 
   /** Like `noteTraffic`, for DNS lookups and connections from other containers. */
   noteCalls(view: ClusterView, report: CallReport, nowMs: number): Change[] {
-    return Object.entries(report).flatMap(([id, state]) => {
-      const service = view.services.get(id);
-      if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
-      this.#scaled.get(service.id)?.scaler.noteActivity(nowMs);
-      return state === 'waiting' && wantedReplicas(service) === 0
-        ? [scaleTo(service, { to: 1, reason: 'a container is calling the service', atMs: nowMs })]
-        : [];
-    });
+    return Object.entries(report).flatMap(([id, state]) =>
+      this.#noteUse(
+        view.services.get(id),
+        nowMs,
+        state === 'waiting' && 'a container is calling the service',
+      ),
+    );
+  }
+
+  /** Restarts the service's idle time. With a `reason`, also starts the service if it is scaled to zero. */
+  #noteUse(service: Readonly<Service> | undefined, atMs: number, reason: string | false): Change[] {
+    if (service === undefined || scaleRangeOf(service.spec) === undefined) return [];
+    this.#scaled.get(service.id)?.scaler.noteActivity(atMs);
+    return reason && wantedReplicas(service) === 0 ? [scaleTo(service, { to: 1, reason, atMs })] : [];
   }
 
   /** Call every `scalePeriodMs`. Each change is for one service and is independent of the others. */
@@ -94,9 +96,7 @@ export class Autoscaler {
       const service = view.services.get(id)!;
       const replicas = wantedReplicas(service)!;
       const last = service.scaleDecisions?.at(-1);
-      const running = view
-        .tasksOfService(id)
-        .filter((task) => isWanted(task) && task.status.state === 'running');
+      const running = view.tasksOfService(id).filter(runs);
       const { isCallable, warmUpMs } = scaled.settings;
       const verdict = scaled.scaler.decide({
         nowMs,

@@ -2,6 +2,7 @@
  * Builds the temporary job for `enxame run`: a copy of the service's task without its names, ports, routes, health
  * check and restarts. Pure.
  */
+import { asTemplate } from '#libs/compose/changes';
 import {
   EnxameError,
   hostConfigLabel,
@@ -128,7 +129,7 @@ function containerOf(
     Env: [
       ...(container.Env ?? []).filter((each) => !replaced.has(each.split('=')[0])).map(expand),
       // The caller's values are text, not templates.
-      ...env.map((each) => each.replaceAll('{{', '{{"{{"}}')),
+      ...env.map(asTemplate),
     ],
     User: user ?? container.User,
     // Omit the service's other labels, which could make a proxy route traffic to this container.
@@ -215,7 +216,7 @@ function asReplica(text: string, { id, spec }: Readonly<Service>, slot: number):
     },
   })
     .split('\0')
-    .map((part, at) => (at % 2 === 1 ? `{{${part}}}` : part.replaceAll('{{', '{{"{{"}}')))
+    .map((part, at) => (at % 2 === 1 ? `{{${part}}}` : asTemplate(part)))
     .join('');
 }
 

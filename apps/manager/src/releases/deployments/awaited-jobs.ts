@@ -1,9 +1,10 @@
 /** Keeps a deployment from running a job beside an earlier run, or beside a promotion. Pure. */
-import { EnxameError, stackLabel, type ClusterView, type Service, type Task } from '#libs/model';
+import { stackLabel, type ClusterView, type Service, type Task } from '#libs/model';
 import { mayRunUnseen, promotions, usersOf } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
 import { isRunningJob, needsAnotherTry } from './judge-service.js';
 import { runsOnce } from './stack-content.js';
+import { refusal } from '../refusal.js';
 
 /** True while the step must wait for an earlier run of its job, which includes one that is being stopped. */
 export function awaitsEarlierRun(view: ClusterView, step: Step): boolean {
@@ -22,8 +23,7 @@ export function requireNoUnseenRun(view: ClusterView, step: Step): void {
   const task = job && unseenTaskOf(view, job);
   if (task === undefined) return;
   const { hostname } = view.nodes.get(task.nodeId!)!.description;
-  throw new EnxameError(
-    'failed-precondition',
+  throw refusal(
     `job ${step.name} may still be running on ${hostname}, which is down, and must not run twice at once. Wait for the node, or if its machine is off, run: docker node rm --force ${hostname}`,
   );
 }

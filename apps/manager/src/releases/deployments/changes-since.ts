@@ -1,6 +1,5 @@
 /** A deployment's record never changes, so this says where the stack no longer is what the record shows. Pure. */
 import {
-  isWanted,
   scaleRangeOf,
   wantedReplicas,
   type ClusterView,
@@ -12,6 +11,7 @@ import {
   failsRequests,
   isScheduled,
   latestRollout,
+  runs,
   TemplateComparison,
   updateRules,
 } from '#libs/orchestrator';
@@ -88,7 +88,7 @@ function taskTrouble(
 
 /** A sole task counts as running before its program listens, so only the monitor time shows that the outage is over. */
 function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, nowMs: number): boolean {
-  const running = view.tasksOfService(id).filter((task) => isWanted(task) && task.status.state === 'running');
+  const running = view.tasksOfService(id).filter(runs);
   const { monitorMs } = updateRules(spec.UpdateConfig);
   const isNew = ({ cause, updatedAtMs, status }: Readonly<Task>): boolean =>
     cause === 'restart' && Math.abs(nowMs - updatedAtMs) + (status.upMs ?? 0) < monitorMs;
@@ -107,12 +107,7 @@ function unfinishedRollbacks(view: ClusterView, row: Readonly<Deployment>): stri
     const templates = new TemplateComparison(view);
     const stays = view
       .tasksOfService(live.id)
-      .some(
-        (task) =>
-          isWanted(task) &&
-          task.status.state === 'running' &&
-          !templates.runsButForConstraints(task, live.revisionId),
-      );
+      .some((task) => runs(task) && !templates.runsButForConstraints(task, live.revisionId));
     return rollout.state === 'failed' && (stays || doubtAbout(view, live, Infinity) !== undefined)
       ? `The rollback of service ${name} has failed${stays ? ', so the version that it was to replace still runs' : ''}. See "enxame why ${name}".`
       : [];

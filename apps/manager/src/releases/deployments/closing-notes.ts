@@ -81,31 +81,7 @@ export function causeNotes(view: ClusterView, deployment: Readonly<Deployment>):
   const codes = deployment.steps.map(
     ({ rolloutId = '', hasWritten }) => hasWritten && findRollout(view, rolloutId)?.code,
   );
-  return [
-    ...lostNodeNotes(view, deployment),
-    ...(codes.includes('requests') || codes.includes('check')
-      ? ['If the errors are intended, as for a maintenance page, add --allow-errors.']
-      : []),
-  ];
-}
-
-/** A service often fails because another one is down, whose own step may be done by then. */
-function lostNodeNotes(view: ClusterView, { content }: Readonly<Deployment>): string[] {
-  return content.services.flatMap(({ spec: { Name: name } }) => {
-    const live = view.serviceByName(name);
-    const tasks = live && !runsOnce(view, live.spec) ? view.tasksOfService(live.id) : [];
-    const nodes = tasks.flatMap(
-      (task) => (task.status.state === 'running' && view.nodes.get(task.nodeId ?? '')) || [],
-    );
-    const isServed = tasks.some(
-      (task) =>
-        isWanted(task) &&
-        task.status.state === 'running' &&
-        view.nodes.get(task.nodeId ?? '')?.status.state !== 'down',
-    );
-    const lost = nodes.find(({ status }) => status.state === 'down');
-    return lost && !isServed
-      ? `Service ${name} had no task, because node ${lost.description.hostname} was down. That may be the cause.`
-      : [];
-  });
+  return codes.includes('requests') || codes.includes('check')
+    ? ['If the errors are intended, as for a maintenance page, add --allow-errors.']
+    : [];
 }

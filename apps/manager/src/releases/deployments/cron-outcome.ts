@@ -1,8 +1,9 @@
 /** A scheduled service is normally untried when its deployment ends. If its version has run by then, that is told. Pure. */
 import { stackLabel, type ClusterView, type Service } from '#libs/model';
-import { cronPauses, cronRuns, isScheduled, runId, runsOf } from '#libs/orchestrator';
+import { cronPauses, cronRuns, currentTasksOf, isScheduled, runId, runsOf } from '#libs/orchestrator';
 import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
 import { historyOf, type Step } from './deployment-table.js';
+import { withWarnings } from './step-outcome.js';
 
 /**
  * Warns if the version has failed runs and no successful one. That fails no deployment, because a run may fail for a
@@ -11,13 +12,11 @@ import { historyOf, type Step } from './deployment-table.js';
 export function withFailedRuns(view: ClusterView, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   if (step.stage !== 'services' || service === undefined || !isScheduled(view, service)) return step;
-  const states = view
-    .tasksOfService(service.id)
-    .filter(({ revisionId }) => revisionId === service.revisionId)
-    .map(({ run }) => cronRuns.rows(view).get(runId(service.id, run ?? 0))?.state);
+  const states = currentTasksOf(view, service).map(
+    ({ run }) => cronRuns.rows(view).get(runId(service.id, run ?? 0))?.state,
+  );
   if (!states.includes('failed') || states.includes('succeeded')) return step;
-  const warning = `its recent runs have all failed. See "enxame logs ${step.name}"`;
-  return { ...step, warnings: [...(step.warnings ?? []), warning] };
+  return withWarnings(step, `its recent runs have all failed. See "enxame logs ${step.name}"`);
 }
 
 /** True if two runs in a row have failed since the service's last change. A pause ends the report. */

@@ -36,6 +36,8 @@ function statesOf(history: History, snapshots: Snapshots): States {
   return states;
 }
 
+const lastState = (states: States): DataState => [...states.values()].at(-1)?.after ?? untouched;
+
 function afterDeploy(row: Readonly<Deployment>, { version, changes }: DataState): DataState {
   const { number, state, steps } = row;
   const jobs = steps.flatMap(({ isJob, hasWritten, name }) => (isJob && hasWritten ? name : []));
@@ -72,7 +74,7 @@ export function dataFields(
   request: Request,
 ): Pick<Deployment, 'dataBefore' | 'undoesTo'> {
   const states = statesOf(history, snapshots);
-  const { version, changes } = states.get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  const { version, changes } = lastState(states);
   // Of the deployments that have left the history, only the last release and the first job after each version matter.
   const needed = [
     changes.findLast(({ hasSucceeded }) => hasSucceeded),
@@ -93,8 +95,7 @@ export function dataFields(
  * failed, or an undo without data took them back.
  */
 export function takenBack(history: History, snapshots: Snapshots): DataChange[] {
-  const { version, changes } =
-    statesOf(history, snapshots).get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  const { version, changes } = lastState(statesOf(history, snapshots));
   return changes.filter(({ number }) => number > version);
 }
 
@@ -117,7 +118,7 @@ export function lastUnspoiled<T extends Snapshots[number]>(
   snapshots: readonly T[],
 ): T | undefined {
   const states = statesOf(history, snapshots);
-  const { version, changes } = states.get(history.at(-1)?.number ?? 0)?.after ?? untouched;
+  const { version, changes } = lastState(states);
   const spoils = ({ number, written }: DataChange): boolean => number > version && written.length > 0;
   if (!changes.some(spoils)) return undefined;
   return snapshots.findLast(

@@ -6,18 +6,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
 import type { Log } from '#libs/log';
 import { describeError, errorCodeOf, type ClusterStore, type ClusterView, type IdSource } from '#libs/model';
-import { keptSnapshots, operationOn, volumeLocks } from '#libs/orchestrator';
+import { operationOn, volumeLocks } from '#libs/orchestrator';
 import { proposeInSequence } from '../../api/edge/in-sequence.js';
 import { clockToken, idSourceToken, leaderStoreToken, logToken } from '../../api/edge/providers.js';
 import { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { VolumeLocks, type HeldLock } from '../../data/volumes/volume-locks.js';
 import type { Clock } from '../../timing/clock.js';
 import { LeaderLoop } from '../../timing/leader-loop.js';
-import { changesIn } from './data-history.js';
 import { withRetries } from './data-retries.js';
 import type { DataRun, DataWrite } from './data-run.js';
 import { finishCommand, planHalfRestored } from './data-undo.js';
-import { deployments, historyOf, type DataStep, type Deployment } from './deployment-table.js';
+import { deployments, type DataStep, type Deployment } from './deployment-table.js';
 import { ChangedSnapshotError, restoreSnapshot } from './restore-snapshot.js';
 import { takeSnapshot } from './take-snapshot.js';
 
@@ -26,24 +25,6 @@ const textLengthMax = 2_000;
 
 const isDue = (row: Readonly<Deployment> | undefined): row is Readonly<Deployment> =>
   row?.state === 'running' && row.data?.state === 'running' && row.cancel === undefined;
-
-/** Names the copies of the stack's other snapshots, whose removal makes room for a restore. */
-function roomNotes(view: ClusterView, { stack, data }: Readonly<Deployment>): string[] {
-  const [history, kept] = [historyOf(view, stack), keptSnapshots(view, stack)];
-  const copies = kept
-    .filter(({ id }) => data!.action === 'restore' && id !== data!.snapshotId)
-    .map((row) => (changesIn(history, kept, row).length > 0 ? { ...row, dataOf: undefined } : row))
-    .flatMap(({ copies, dataOf }) =>
-      copies.flatMap(({ name, node, isRemoved }) =>
-        isRemoved
-          ? []
-          : `${name} on ${node.hostname}${dataOf === undefined ? '' : ` (the data of deployment ${dataOf})`}`,
-      ),
-    );
-  return copies.length === 0
-    ? []
-    : [`This restore does not need these volumes of other snapshots: ${copies.join(', ')}.`];
-}
 
 @Injectable()
 export class DataRunner extends LeaderLoop {
@@ -135,7 +116,6 @@ export class DataRunner extends LeaderLoop {
         data: { state: 'failed', text: text.slice(0, textLengthMax) },
         notes: [
           result,
-          ...(isFull ? roomNotes(view, row) : []),
           ...(verb === 'restore' && marks.length === 0 && !(error instanceof ChangedSnapshotError)
             ? [`${isFull ? 'Free that space, and then' : 'To try again,'} run: ${finishCommand(row)}`]
             : []),

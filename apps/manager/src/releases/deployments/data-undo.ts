@@ -29,12 +29,12 @@ import { isRunningJob, isUp } from './judge-service.js';
 import {
   beforeCompletedJob,
   beforeFailures,
-  refusal,
   requireVolumes,
   snapshotFor,
   usableNode,
 } from './snapshot-rules.js';
-import { differencesOf, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
+import { changedFields, isSameSpec, runsOnce, servicesOf } from './stack-content.js';
+import { refusal } from '../refusal.js';
 
 export interface DataUndo {
   snapshot: Readonly<StackSnapshot>;
@@ -96,10 +96,8 @@ export function planDataUndo(
       `the snapshot already has ${migration}, so it may not fit deployment ${target.number}. To restore it anyway, use --to ${target.number}. For backups, see "enxame volume restore"`,
     );
 
-  requireVolumes(
-    context,
-    copies.map(({ volume }) => volume),
-  );
+  const copied = copies.map(({ volume }) => volume);
+  requireVolumes(context, copied);
   requireNoJob(view, stack);
   const volumes = copies.map((copy): DataVolume => {
     const done = earlier?.data?.volumes.find(({ name }) => name === copy.volume);
@@ -112,9 +110,7 @@ export function planDataUndo(
   const left = new Set(
     target.content.services
       .flatMap(({ spec }) => mountedDataOf(spec))
-      .flatMap(({ name, isWritable }) =>
-        isWritable && !copies.some(({ volume }) => volume === name) ? name : [],
-      ),
+      .flatMap(({ name, isWritable }) => (isWritable && !copied.includes(name) ? name : [])),
   );
   const time = new Date(snapshot.takenAtMs).toISOString().slice(0, 19).replace('T', ' ');
   const span =
@@ -174,10 +170,8 @@ export function snapshotOffer(
   snapshot: Readonly<StackSnapshot>,
   restores: number,
 ): string {
-  const [migration, command] = [
-    migrationIn(view, snapshot),
-    finishCommand({ stack: snapshot.stack, restores }),
-  ];
+  const migration = migrationIn(view, snapshot);
+  const command = finishCommand({ stack: snapshot.stack, restores });
   return migration === undefined
     ? `To bring the data back too, run: ${command}`
     : `The snapshot that --with-data would restore already has ${migration}. If that did no harm, run: ${command}`;
@@ -227,8 +221,8 @@ function isChangedByHand(view: ClusterView, { state, content }: Readonly<Deploym
     content.services.some(({ spec, isUnproven }) => {
       const live = view.serviceByName(spec.Name)?.spec;
       if (live === undefined || isUnproven || runsOnce(view, spec)) return false;
-      return differencesOf(view, live, spec).some(
-        ({ field }) => field !== 'replicas' && field !== 'force_update',
+      return changedFields(view, live, spec).some(
+        (field) => field !== 'replicas' && field !== 'force_update',
       );
     })
   );

@@ -5,7 +5,13 @@ import { about, problem, type Identified } from '#libs/status';
 import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
 import { finishCommand, hasOwnSnapshot, mustFinish } from './data-undo.js';
-import { historyOf, isUndoneJob, latestDeployments, type Deployment } from './deployment-table.js';
+import {
+  historyOf,
+  isUndoneJob,
+  lastRelease,
+  latestDeployments,
+  type Deployment,
+} from './deployment-table.js';
 import { failureOf } from './describe-deployment.js';
 import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
@@ -39,7 +45,7 @@ function lostRestore(view: ClusterView, { stack }: Readonly<Deployment>): Identi
 /** A problem until the job has run again, or an undo has returned to a version that does not need it. */
 function lostMigrations(view: ClusterView, { stack }: Readonly<Deployment>): Identified[] {
   if (promotions.rows(view).size === 0) return [];
-  const released = historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services;
+  const released = lastRelease(view, stack)?.content.services;
   return servicesOf(view, stack).flatMap((job) => {
     const { Name: name } = job.spec;
     const cause = whyWorkIsLost(view, job);

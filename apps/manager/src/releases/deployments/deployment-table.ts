@@ -26,6 +26,7 @@ import {
   mayBeRunning,
   resolveNode,
   restartConditionOf,
+  runs,
   withDigest,
   type HeldService,
   type NodeReference,
@@ -290,6 +291,15 @@ export function historyOf(view: ClusterView, stack: string): Readonly<Deployment
   return deployments.where(view, 'stack', stack).toSorted((a, b) => a.number - b.number);
 }
 
+/** The stack's last deployment that succeeded. */
+export const lastRelease = (view: ClusterView, stack: string): Readonly<Deployment> | undefined =>
+  historyOf(view, stack).findLast(({ state }) => state === 'succeeded');
+
+const stackOf = ({ Labels }: ServiceSpec): string => Labels?.[stackLabel] ?? '';
+
+const openStepsOf = (view: ClusterView, spec: ServiceSpec): readonly Step[] =>
+  deployments.find(view, 'open', stackOf(spec))?.steps ?? [];
+
 export function latestDeployments(view: ClusterView): Readonly<Deployment>[] {
   const latest = new Map<string, Readonly<Deployment>>();
   for (const row of deployments.rows(view).all())
@@ -334,8 +344,7 @@ export const isForJob = (view: ClusterView, { stack }: Readonly<HeldService>): b
   deployments.find(view, 'open', stack)?.kind === 'deploy';
 
 export function isBeingDeployed(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
-  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
-  return steps.some(({ objectId }) => objectId === id);
+  return openStepsOf(view, spec).some(({ objectId }) => objectId === id);
 }
 
 /** The services that a deployment has changed, and may still fail. */
@@ -350,7 +359,7 @@ export function awaitsVerdict(
   { id, spec, revisionId }: Readonly<Service>,
   task: Readonly<Task>,
 ): boolean {
-  const history = historyOf(view, spec.Labels?.[stackLabel] ?? '');
+  const history = historyOf(view, stackOf(spec));
   const isOwn = ({ objectId, hasWritten }: Step): boolean => objectId === id && hasWritten === true;
   if (task.revisionId === revisionId && judgedSteps(history.at(-1)).some(isOwn)) return true;
   const at = history.findLastIndex(({ state }) => state === 'succeeded');
@@ -372,7 +381,7 @@ const rolloutSteps = memoized(
 /** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
 export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {
   const { id, spec, rollouts, stableRevisionId } = service;
-  for (const row of historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse()) {
+  for (const row of historyOf(view, stackOf(spec)).reverse()) {
     const step = rolloutSteps(row.steps).get(id);
     if (step === undefined) continue;
     if (step.withheldSites?.length === 0 && isHalted(service)) return takenSites(view, spec);
@@ -385,8 +394,7 @@ export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): 
 
 /** The sites that a new service has taken from the wider routes of the last release. They go back there if it is stopped. */
 function takenSites(view: ClusterView, after: ServiceSpec): string[] {
-  const history = historyOf(view, after.Labels?.[stackLabel] ?? '');
-  const released = history.findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
+  const released = lastRelease(view, stackOf(after))?.content.services ?? [];
   const sites = released.flatMap(({ spec }) => {
     const still = overlappingSites({ after }, view.serviceByName(spec.Name)?.spec);
     return overlappingSites({ after }, spec).filter((site) => still.includes(site));
@@ -427,7 +435,7 @@ export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | und
   if (version === undefined || restartConditionOf(version) === 'any') return false;
   const program = programOf(version);
   if (version.Labels?.[stackLabel] && hasExitedForGood(view, version)) return true;
-  for (const { content, steps } of historyOf(view, version.Labels?.[stackLabel] ?? '').reverse()) {
+  for (const { content, steps } of historyOf(view, stackOf(version)).reverse()) {
     if (content.services.some(({ spec, hasCompleted }) => hasCompleted && programOf(spec) === program))
       return true;
     const seen = steps.find((step) => (step.completedProgram ?? step.runningProgram) === program);
@@ -438,7 +446,7 @@ export function hasCompletedBefore(view: ClusterView, version: ServiceSpec | und
 
 /** The spec with 0 replicas from which an open deployment starts the service. Its proven version may be long retired. */
 export function stoppedSpecOf(view: ClusterView, { id, spec }: Readonly<Service>): ServiceSpec | undefined {
-  const [open, ...earlier] = historyOf(view, spec.Labels?.[stackLabel] ?? '').reverse();
+  const [open, ...earlier] = historyOf(view, stackOf(spec)).reverse();
   const stepIn = ({ steps }: Readonly<Deployment>) => steps.find(({ objectId }) => objectId === id);
   if (open === undefined || !isOpen(open) || !stepIn(open)?.wasStopped) return undefined;
   const last = earlier.find((row) => row.state === 'succeeded' || stepIn(row)?.state === 'done');
@@ -452,8 +460,7 @@ export const hasMadeWay = (steps: readonly Step[]): boolean =>
 
 /** True while a deployment waits for the job's run to end. */
 export function isDeployedJob(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
-  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
-  return steps.some(
+  return openStepsOf(view, spec).some(
     ({ isJob, objectId, state }) => isJob && objectId === id && ['running', 'failing'].includes(state),
   );
 }
@@ -466,7 +473,7 @@ export function finishesOnItsNode(view: ClusterView, task: Readonly<Task>): bool
 
 /** The running jobs of the stack's deployment that depend on the service, directly or through other services. */
 function jobsNeeding(view: ClusterView, { spec }: Readonly<Service>): Readonly<Service>[] {
-  const { steps = [] } = deployments.find(view, 'open', spec.Labels?.[stackLabel] ?? '') ?? {};
+  const steps = openStepsOf(view, spec);
   return steps.flatMap(({ isJob, objectId = '' }) => {
     const job = isJob ? view.services.get(objectId) : undefined;
     if (!job || !view.tasksOfService(job.id).some((task) => finishesOnItsNode(view, task))) return [];
@@ -506,7 +513,7 @@ export function jobsAwaitedBy(view: ClusterView, { id, spec }: Readonly<Node>): 
     const service = view.services.get(task.serviceId);
     if (service === undefined) return [];
     if (finishesOnItsNode(view, task)) return service;
-    return isWanted(task) && task.status.state === 'running' ? jobsNeeding(view, service) : [];
+    return runs(task) ? jobsNeeding(view, service) : [];
   });
   return [...new Set(jobs)];
 }
@@ -516,7 +523,7 @@ export function isUndoneJob(view: ClusterView, { spec, revisionId }: Readonly<Se
   const writtenAt = view.revisions.get(revisionId)?.version ?? Infinity;
   return (
     isJob(spec) &&
-    historyOf(view, spec.Labels?.[stackLabel] ?? '').some(
+    historyOf(view, stackOf(spec)).some(
       ({ kind, state, version }) => kind === 'undo' && state === 'succeeded' && version > writtenAt,
     )
   );

@@ -62,6 +62,8 @@ import { earlierTry, type SentRequest } from './repeated-request.js';
 import { snapshotFor } from './snapshot-rules.js';
 import { stateIdOf } from './stack-content.js';
 import { troubleSince } from './changes-since.js';
+import { refusal } from '../refusal.js';
+import { untilStored } from '../until-stored.js';
 
 const servicesMax = 500;
 const leaderWaitMs = 3_000;
@@ -128,7 +130,7 @@ export class DeploymentsController {
     @Query() { wait = 0, version }: DeploymentQueryDto,
   ): Promise<DeploymentDto> {
     const { id, number, state } = this.#find(access, stack, reference);
-    await this.#until(wait * 1_000, () => {
+    await untilStored(this.store, wait * 1_000, () => {
       const row = deployments.rows(this.store.view()).get(id);
       if (row === undefined || !isOpen(row)) return true;
       return version === undefined ? row.state !== 'running' : row.version > version;
@@ -284,21 +286,6 @@ export class DeploymentsController {
     return row;
   }
 
-  #until(waitMs: number, isOver: () => boolean): Promise<void> {
-    return new Promise((resolve) => {
-      if (waitMs === 0 || isOver()) return resolve();
-      const end = (): void => {
-        clearTimeout(timer);
-        unwatch();
-        resolve();
-      };
-      const timer = setTimeout(end, waitMs).unref();
-      const unwatch = this.store.watch((event) => {
-        if (deployments.changesIn(event).length > 0 && isOver()) end();
-      });
-    });
-  }
-
   #context(access: Access): WriteContext {
     return { view: this.store.view(), access, nowMs: this.clock.nowMs(), newId: this.newId };
   }
@@ -315,10 +302,9 @@ function undoAccess(access: Access, withData: boolean | undefined): Access {
 
 function requireCancellable(row: Readonly<Deployment>): void {
   const name = `deployment ${row.number} of ${row.stack}`;
-  if (!isOpen(row)) throw new EnxameError('failed-precondition', `${name} has already ended (${row.state})`);
+  if (!isOpen(row)) throw refusal(`${name} has already ended (${row.state})`);
   if (mustFinish(row))
-    throw new EnxameError(
-      'failed-precondition',
+    throw refusal(
       `${name} has begun to replace data, and cannot be cancelled until the services are back at the matching version`,
     );
 }

@@ -11,7 +11,6 @@ import {
   requestFailure,
   requestsDuring,
 } from '#libs/orchestrator';
-import { attempt } from './attempt.js';
 import {
   historyOf,
   servicesIn,
@@ -25,7 +24,7 @@ import { crashesSince, doubtAbout, keepsCrashing, replicasOf } from './replicas.
 import { plainly } from './service-steps.js';
 import { runsOnce } from './stack-content.js';
 import { check } from './step-writes.js';
-import type { Transaction } from './transaction.js';
+import { attempt, type Transaction } from './transaction.js';
 
 export interface FinishInput {
   view: ClusterView;

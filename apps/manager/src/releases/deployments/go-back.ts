@@ -17,7 +17,6 @@ import {
   planRestore,
   rollbackTarget,
 } from '../../objects/services/service-changes.js';
-import { attempt } from './attempt.js';
 import { hasCompletedBefore, hasMadeWay, type Deployment, type Step } from './deployment-table.js';
 import { hasCompletedTask, hasNeverStarted, isRunningJob, mayRunAgain } from './judge-service.js';
 import { awaitsDataNode } from './left-data.js';
@@ -28,7 +27,7 @@ import { accepted, isDataRestored, markDeployed, plainly } from './service-steps
 import { fingerprintOf } from './stack-content.js';
 import { withOutcome } from './step-outcome.js';
 import { withoutTakenPorts } from './taken-ports.js';
-import type { Transaction } from './transaction.js';
+import { attempt, type Transaction } from './transaction.js';
 import { goingBackRisksData } from './upgraded-data.js';
 
 export function halt({ id, version, revisionId }: Readonly<Service>): Change {

@@ -22,9 +22,16 @@ import {
   writtenOnlyBy,
   type Rival,
 } from '../../objects/services/exclusive-volumes.js';
-import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
+import {
+  changeOf,
+  specIn,
+  type Dependency,
+  type DeployedService,
+  type Deployment,
+  type Step,
+} from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
-import { changeOf, specIn } from './deployment-table.js';
+import { refusal } from '../refusal.js';
 
 /** The pairs in which `second` may write to a volume only once `first` has been updated. */
 function turnsAmong(changes: readonly ReturnType<typeof specChangeOf>[]) {
@@ -226,8 +233,7 @@ export function requireWritersInTurn(
     ({ service }) => !steps.some(({ objectId }) => objectId === service.id),
   );
   if (leftOut !== undefined)
-    throw new EnxameError(
-      'failed-precondition',
+    throw refusal(
       `an old task of service ${leftOut.service.spec.Name} still writes to volume ${leftOut.volume}. Finish that service's update, or prune it`,
     );
   const lingering = lingeringWriters(view, wanted).map(({ service }) => service);
@@ -260,8 +266,7 @@ export function requireWritersInTurn(
 }
 
 const outOfTurn = (first: string, second: string, volume: string): EnxameError =>
-  new EnxameError(
-    'failed-precondition',
+  refusal(
     `service ${second} would write to the exclusive volume ${volume} while ${first} still does. Stop that one first: docker service scale ${first}=0`,
   );
 

@@ -18,6 +18,7 @@ import { endedPause } from './paused-schedules.js';
 import { isRemoved, isSameContent, isSameSpec, runsOnce } from './stack-content.js';
 import type { Transaction } from './transaction.js';
 import { closed } from './step-outcome.js';
+import { refusal } from '../refusal.js';
 
 /** The history keeps this many deployments that changed something, and the last few of any kind. */
 const recordsMax = 50;
@@ -185,18 +186,14 @@ export function undoTarget(view: ClusterView, stack: string, to?: number): Reado
     to ??
     latest.restores ??
     (isBrokenSince(view, latest) ? latest : lastOtherSuccess(view, history, latest))?.number ??
-    (isChangedSince(view, latest) ? latest.number : undefined);
+    (changedSince(view, latest).length > 0 ? latest.number : undefined);
   const target = history.find((row) => row.number === number);
   if (target?.state === 'succeeded') return target;
   const hint = `See "enxame stack history ${stack}"`;
-  if (number === undefined)
-    throw new EnxameError(
-      'failed-precondition',
-      `stack ${stack} has no earlier version that succeeded. ${hint}`,
-    );
+  if (number === undefined) throw refusal(`stack ${stack} has no earlier version that succeeded. ${hint}`);
   throw target === undefined
     ? new EnxameError('not-found', `stack ${stack} has no deployment ${number} in its history. ${hint}`)
-    : new EnxameError('failed-precondition', `deployment ${number} of ${stack} did not succeed. ${hint}`);
+    : refusal(`deployment ${number} of ${stack} did not succeed. ${hint}`);
 }
 
 /** True if the deployment succeeded, and a later change by other means has left one of its services down or failing, or removed them all. */
@@ -210,12 +207,11 @@ function isBrokenSince(view: ClusterView, row: Readonly<Deployment>): boolean {
   });
 }
 
-/** True if the deployment succeeded, and one of its services has since been changed or removed by other means. */
-const isChangedSince = (view: ClusterView, { state, content }: Readonly<Deployment>): boolean =>
-  state === 'succeeded' &&
-  content.services.some(({ spec }) => {
+/** If the deployment succeeded, names its services that have since been changed or removed by other means. */
+export const changedSince = (view: ClusterView, { state, content }: Readonly<Deployment>): string[] =>
+  (state === 'succeeded' ? content.services : []).flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name);
-    return !runsOnce(view, spec) && (live === undefined || !isSameSpec(view, live.spec, spec));
+    return runsOnce(view, spec) || (live && isSameSpec(view, live.spec, spec)) ? [] : spec.Name;
   });
 
 export function noDeployment(stack: string): EnxameError {

@@ -1,6 +1,5 @@
 /** Copies the state of a service's rollout into its step. The tasks supply the progress text. Pure. */
 import {
-  isTerminal,
   isWanted,
   serviceLabels,
   portWaitOf,
@@ -12,18 +11,20 @@ import {
   type Task,
 } from '#libs/model';
 import {
-  taskFailure,
   blockageOf,
+  currentTasksOf,
   findRollout,
   isHalted,
   isScheduled,
   latestRollout,
+  liveTasksOf,
   rolloutSettings,
   rolloutWaitOf,
+  taskFailure,
   TemplateComparison,
 } from '#libs/orchestrator';
 import { whyWorkIsLost } from '../../data/standbys/lost-work.js';
-import { jobsAwaitedBy, type Step } from './deployment-table.js';
+import { type Step } from './deployment-table.js';
 import { runsOnce } from './stack-content.js';
 
 export type Verdict = Pick<Step, 'state' | 'text' | 'isOverridden'>;
@@ -104,8 +105,7 @@ function progressOf(view: ClusterView, step: Step, service: Readonly<Service>, r
   const blockage = blockageOf(view, service);
   if (blockage !== undefined) return { state: 'running', text: blockage };
   const { running, wanted, isComplete, text } = countOf(view, service);
-  if (step.isJob)
-    return { state: 'running', text: running > 0 ? `running${drainWaitOf(view, service)}` : 'starting' };
+  if (step.isJob) return { state: 'running', text: running > 0 ? 'running' : 'starting' };
   const wait = portWaitText(view, service, rollout);
   if (rollout.stage === 'replacing')
     return { state: 'running', text: `updating: ${running}/${wanted} tasks${wait}` };
@@ -115,7 +115,7 @@ function progressOf(view: ClusterView, step: Step, service: Readonly<Service>, r
 
 function countOf(view: ClusterView, service: Readonly<Service>) {
   const templates = new TemplateComparison(view);
-  const live = liveTasks(view, service);
+  const live = liveTasksOf(view, service);
   const running = live.filter(
     (task) => task.status.state === 'running' && templates.runsButForConstraints(task, service.revisionId),
   ).length;
@@ -135,7 +135,7 @@ function countOf(view: ClusterView, service: Readonly<Service>) {
  */
 export function nodesLeftBehind(view: ClusterView, service: Readonly<Service>): Readonly<Node>[] {
   const templates = new TemplateComparison(view);
-  return (service.spec.Mode?.Global ? liveTasks(view, service) : [])
+  return (service.spec.Mode?.Global ? liveTasksOf(view, service) : [])
     .filter((task) => !templates.runsButForConstraints(task, service.revisionId))
     .flatMap(({ nodeId = '' }) => view.nodes.get(nodeId) ?? []);
 }
@@ -147,37 +147,20 @@ function leftBehind(view: ClusterView, service: Readonly<Service>): string {
     : `; the old version stays on ${nodes.join(', ')}, where no new task can start`;
 }
 
-function drainWaitOf(view: ClusterView, job: Readonly<Service>): string {
-  const drained = [...view.nodes.all()].find((node) =>
-    jobsAwaitedBy(view, node).some(({ id }) => id === job.id),
-  );
-  return drained === undefined ? '' : `; the drain of ${drained.description.hostname} waits for it`;
-}
-
 function portWaitText(view: ClusterView, service: Readonly<Service>, rollout: Rollout): string {
-  const waiting = liveTasks(view, service).find(({ status }) => portWaitOf(status));
+  const waiting = liveTasksOf(view, service).find(({ status }) => portWaitOf(status));
   const wait = waiting?.status.message ?? (rollout.awaitedPort === undefined ? undefined : rollout.message);
   return wait === undefined ? '' : `, ${wait}`;
 }
 
-function liveTasks(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
-  return view.tasksOfService(id).filter((task) => isWanted(task) && !isTerminal(task.status.state));
-}
-
-function isPaused({ updateStatus }: Readonly<Service>): boolean {
-  return updateStatus?.state.endsWith('paused') === true;
-}
-
-export function hasCompletedTask(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
-  return view
-    .tasksOfService(id)
-    .some((task) => task.revisionId === revisionId && task.status.state === 'complete');
+export function hasCompletedTask(view: ClusterView, service: Readonly<Service>): boolean {
+  return currentTasksOf(view, service).some(({ status }) => status.state === 'complete');
 }
 
 /** True while stopping or updating the service could interrupt a migration. */
 export function isRunningJob(view: ClusterView, service: Readonly<Service> | undefined): boolean {
   if (service === undefined || !runsOnce(view, service.spec)) return false;
-  return liveTasks(view, service).some(({ status }) =>
+  return liveTasksOf(view, service).some(({ status }) =>
     ['ready', 'starting', 'running'].includes(status.state),
   );
 }
@@ -186,38 +169,32 @@ export function isRunningJob(view: ClusterView, service: Readonly<Service> | und
 export function mayRunAgain(view: ClusterView, service: Readonly<Service>): boolean {
   const tasks = view.tasksOfService(service.id);
   if (tasks.some((task) => isWanted(task) && task.status.state !== 'complete')) return true;
-  const slots = new Set(
-    tasks.flatMap(({ revisionId, slot }) => (revisionId === service.revisionId ? slot : [])),
-  );
+  const slots = new Set(currentTasksOf(view, service).map(({ slot }) => slot));
   const { TotalCompletions = 0 } = service.spec.Mode?.ReplicatedJob ?? {};
   return slots.size > 0 && slots.size < TotalCompletions && !isHalted(service) && !isScheduled(view, service);
 }
 
 /** True if no task of the current spec has started a container. */
-export function hasNeverStarted(view: ClusterView, { id, revisionId }: Readonly<Service>): boolean {
-  return view
-    .tasksOfService(id)
-    .every(
-      (task) =>
-        task.revisionId !== revisionId ||
-        !['starting', 'running', 'complete', 'failed', 'shutdown'].includes(task.status.state),
-    );
+export function hasNeverStarted(view: ClusterView, service: Readonly<Service>): boolean {
+  const started = ['starting', 'running', 'complete', 'failed', 'shutdown'];
+  return !currentTasksOf(view, service).some(({ status }) => started.includes(status.state));
 }
 
 /** A paused update, a halted service, or a job that failed or lost its work is retried only if its spec is written again. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
-  if (!runsOnce(view, service.spec)) return isPaused(service) || isHalted(service);
+  if (!runsOnce(view, service.spec))
+    return service.updateStatus?.state.endsWith('paused') || isHalted(service);
   return isUnfinished(view, service) || whyWorkIsLost(view, service) !== undefined;
 }
 
 function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
-  const run = view.tasksOfService(service.id).filter(({ revisionId }) => revisionId === service.revisionId);
+  const run = currentTasksOf(view, service);
   const slotOf = ({ slot, nodeId }: Readonly<Task>) => (service.spec.Mode?.GlobalJob ? nodeId : slot);
   const completed = new Set(run.filter(({ status }) => status.state === 'complete').map(slotOf));
   const isCutShort = isHalted(service) && latestRollout(service).state === 'failed';
   if (isCutShort && completed.size < (service.spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1)) return true;
   return (
-    liveTasks(view, service).length === 0 &&
+    liveTasksOf(view, service).length === 0 &&
     run.some((task) => ['failed', 'rejected'].includes(task.status.state) && !completed.has(slotOf(task)))
   );
 }
@@ -226,5 +203,5 @@ function isUnfinished(view: ClusterView, service: Readonly<Service>): boolean {
 export function isUp(view: ClusterView, service: Readonly<Service>): boolean {
   const { state } = latestRollout(service);
   if (state !== 'succeeded') return state === 'untried';
-  return liveTasks(view, service).every(({ status }) => status.state === 'running');
+  return liveTasksOf(view, service).every(({ status }) => status.state === 'running');
 }

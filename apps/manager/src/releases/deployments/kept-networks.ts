@@ -4,13 +4,11 @@
  */
 import { settingsOf, stackLabel, type ClusterView, type ServiceSpec } from '#libs/model';
 import { dependenciesOf, exitsOnPurpose, findDependency } from '#libs/orchestrator';
-import type { ServiceWrite } from '../../objects/services/service-changes.js';
-import { attempt } from './attempt.js';
-import { hasCompletedBefore, type DeployedService, type Deployment, type Step } from './deployment-table.js';
+import { hasCompletedBefore, type Deployment, type Step } from './deployment-table.js';
 import { markDeployed, plainly, writeService } from './service-steps.js';
 import { runsOnce, servicesOf } from './stack-content.js';
 import { networksOf, sharesNetwork, hasStoppingUser } from './step-waits.js';
-import type { Transaction } from './transaction.js';
+import { attempt, type Transaction } from './transaction.js';
 
 export const keptNetworksWarning =
   'it stays on its old network too until all services are up, and its tasks are then replaced once more';
@@ -61,16 +59,6 @@ export function withOldNetworks(
   const isLocal = ({ Target = '' }): boolean =>
     (view.networks.get(Target)?.spec.Driver ?? 'overlay') !== 'overlay';
   return kept.length > 0 && !both.some(isLocal) ? withNetworks(spec, both) : undefined;
-}
-
-export function writeWithOldNetworks(
-  transaction: Transaction,
-  deployment: Readonly<Deployment>,
-  service: DeployedService,
-): ServiceWrite | undefined {
-  const spec = withOldNetworks(transaction.view, deployment, service.spec);
-  const write = (draft: Transaction) => spec && writeService(draft, deployment.kind, { ...service, spec });
-  return attempt<ServiceWrite | undefined>(transaction, write, () => undefined);
 }
 
 /** The index of the step that may leave its old networks now, or -1. Callers that are pruned or replaced must have exited first. */

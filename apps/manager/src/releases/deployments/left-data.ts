@@ -25,10 +25,11 @@ import {
   referenceTo,
   replicaNodes,
   resolveNode,
+  runs,
   type NodeReference,
 } from '#libs/orchestrator';
 import {
-  historyOf,
+  lastRelease,
   type DeployedService,
   type Deployment,
   type StackContent,
@@ -37,7 +38,7 @@ import {
 import { formerService } from './parked-services.js';
 import { servicesOf } from './route-outcome.js';
 import { isSameSpec } from './stack-content.js';
-import { runs } from './replicas.js';
+import { withWarnings } from './step-outcome.js';
 
 /** True if no task has a node, and the node of one of the service's volumes is not connected. */
 export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service>): boolean {
@@ -148,10 +149,7 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];
   const holders = tasks.filter(({ status }) => status.container?.hasAnonymousVolumes);
   // The tasks alone may no longer show a move, as after their node has returned.
-  const release =
-    deployment.kind === 'undo'
-      ? deployment
-      : historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
+  const release = deployment.kind === 'undo' ? deployment : lastRelease(view, deployment.stack);
   const { dataNodes = {}, anonymousPaths: recorded } =
     release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
   const isCreated = service?.rollouts?.some(({ id, kind }) => id === step.rolloutId && kind === 'create');
@@ -195,7 +193,7 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
       ? unmountedWarnings(view, service, step, recorded, deployment.kind === 'deploy')
       : []),
   ];
-  return found.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...new Set(found)] };
+  return withWarnings(step, ...new Set(found));
 }
 
 /** No spec shows that the next image has its `VOLUME` elsewhere, as PostgreSQL 18 has after 17. */

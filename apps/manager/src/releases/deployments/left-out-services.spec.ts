@@ -13,16 +13,3 @@ describe('an automatic undo', () => {
     expect(`${kind}: ${notUp?.join()}`).to.contain('undo: Service shop_web has 0/1 tasks running');
   });
 });
-
-describe('a failed deployment', () => {
-  it('names a service that was down with its node', () => {
-    const stage = new Stage();
-    const deploy = (tag: string): string => `deploy db:1,on=n2 web:${tag},on=n1`;
-    for (const line of ['node n2', deploy('1'), 'run 15', deploy('flaky'), 'run 1', 'cut-off n2'])
-      stage.run(line);
-    stage.run('run 90');
-    expect(historyOf(stage.world.view, 'shop').at(-1)!.notes).to.include(
-      'Service shop_db had no task, because node n2 was down. That may be the cause.',
-    );
-  });
-});

@@ -3,8 +3,8 @@ import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { withImage, withNewFields } from '#libs/orchestrator';
 import { isDeepStrictEqual } from 'node:util';
-import { historyOf, pinnedSpecOf, servicesIn, type Deployment } from './deployment-table.js';
-import { differencesOf, fingerprintOf } from './stack-content.js';
+import { lastRelease, pinnedSpecOf, servicesIn, type Deployment } from './deployment-table.js';
+import { changedFields, fingerprintOf } from './stack-content.js';
 
 /** The service's labels that mean nothing to the cluster. */
 export const plainLabelsOf = ({ Labels = {} }: ServiceSpec): [string, string][] =>
@@ -58,10 +58,10 @@ function specsIn({ content }: Readonly<Deployment>, name: string): ServiceSpec[]
 
 /** True if something that the deployment has changed in the service's tasks has its value from the last release again. */
 export function isTakenBack(view: ClusterView, deployment: Readonly<Deployment>, live: ServiceSpec): boolean {
-  const release = historyOf(view, deployment.stack).findLast(({ state }) => state === 'succeeded');
+  const release = lastRelease(view, deployment.stack);
   const [earlier, own] = [release, deployment].map((row) =>
     (row ? specsIn(row, live.Name) : []).map(({ TaskTemplate }) =>
-      differencesOf(view, live, { ...live, TaskTemplate }).map(({ field }) => field),
+      changedFields(view, live, { ...live, TaskTemplate }),
     ),
   );
   return (own![0] ?? []).some(
@@ -88,9 +88,7 @@ export function changedByOthers(
     history.slice(Math.max(0, lastSuccessWith(Name))).flatMap((row) => specsIn(row, Name));
   // Compare field by field, because a failed deployment may itself leave a mix, such as old routes on a new version.
   return services.flatMap(({ spec: live }) => {
-    const [first, ...rest] = deployedAs(live).map((spec) =>
-      differencesOf(view, live, spec).map(({ field }) => field),
-    );
+    const [first, ...rest] = deployedAs(live).map((spec) => changedFields(view, live, spec));
     const isByOthers = (field: string): boolean =>
       !ignoredFields.includes(field) && rest.every((fields) => fields.includes(field));
     return first === undefined || first.some(isByOthers) ? live.Name : [];

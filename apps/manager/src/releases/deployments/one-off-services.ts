@@ -13,7 +13,7 @@ import {
 } from '#libs/orchestrator';
 import {
   hasCompletedBefore,
-  historyOf,
+  lastRelease,
   programOf,
   type DeployedService,
   type Deployment,
@@ -69,7 +69,7 @@ export function withCompletions(
   view: ClusterView,
   { stack, content, steps }: Readonly<Deployment>,
 ): StackContent {
-  const earlier = historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services;
+  const earlier = lastRelease(view, stack)?.content.services;
   return marked(
     content,
     (spec) =>

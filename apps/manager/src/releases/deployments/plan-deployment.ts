@@ -22,7 +22,7 @@ import { withFailedRuns } from './cron-outcome.js';
 import { finishCommand } from './data-undo.js';
 import {
   deployments,
-  historyOf,
+  lastRelease,
   type Deployment,
   type NewDeployment,
   type Step,
@@ -270,7 +270,7 @@ function* withUndo(
   const without = (note: string): Change[] => [
     deployments.patch(deployment, { ...fields, notes: [...fields.notes!, note] }),
   ];
-  const target = historyOf(context.view, stack).findLast(({ state }) => state === 'succeeded');
+  const target = lastRelease(context.view, stack);
   if (target === undefined)
     return without('Nothing was undone, because no earlier deployment has succeeded.');
   const objection = whyNotUndone(context.view, { ...deployment, ...fields }, target);

@@ -33,6 +33,7 @@ import { requireNoUnseenRun } from './awaited-jobs.js';
 import {
   historyOf,
   isOpen,
+  lastRelease,
   type DeployedService,
   type NewDeployment,
   type ServiceChanges,
@@ -212,7 +213,7 @@ function lastProven(view: ClusterView, stack: string, present: DeployedService):
   const service = view.serviceByName(present.spec.Name)!;
   if (runsOnce(view, service.spec) || latestRollout(service).state === 'untried') return present;
   // A back end stays stable even if it is why its deployment failed.
-  const { content } = historyOf(view, stack).findLast(({ state }) => state === 'succeeded') ?? {};
+  const { content } = lastRelease(view, stack) ?? {};
   const released = content?.services.find(({ spec }) => spec.Name === present.spec.Name);
   const last = historyOf(view, stack).findLast(
     ({ kind, steps }) => kind === 'existing' || steps.some(({ objectId }) => objectId === service.id),

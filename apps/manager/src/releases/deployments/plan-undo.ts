@@ -46,7 +46,7 @@ import {
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
 import { requireWritersInTurn, withLateStops } from './handover-order.js';
-import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
+import { addRecord, changedSince, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
@@ -57,12 +57,12 @@ import { pauseNotes } from './paused-schedules.js';
 import { orderedSteps, type Submission } from './plan-submission.js';
 import { removalStep, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
-import { refusal, snapshotFor } from './snapshot-rules.js';
+import { snapshotFor } from './snapshot-rules.js';
 import {
+  changedFields,
   contentOf,
   differencesOf,
   isPartOf,
-  isSameSpec,
   loginOf,
   runsOnce,
   stateIdOf,
@@ -70,6 +70,7 @@ import {
 import { requireRoom } from './successors.js';
 import { Transaction } from './transaction.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
+import { refusal } from '../refusal.js';
 
 export interface UndoRequest extends Origin {
   to?: number;
@@ -262,11 +263,8 @@ function requireKeptVolumes(
  * that deployment, which the default target skips.
  */
 function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | undefined): string[] {
-  if (latest?.state !== 'succeeded' || latest.kind === 'undo') return [];
-  const changed = latest.content.services.flatMap(({ spec }) => {
-    const live = view.serviceByName(spec.Name);
-    return !runsOnce(view, spec) && !(live && isSameSpec(view, live.spec, spec)) ? spec.Name : [];
-  });
+  if (latest === undefined || latest.kind === 'undo') return [];
+  const changed = changedSince(view, latest);
   return changed.length === 0
     ? []
     : [
@@ -507,11 +505,10 @@ function surplus(
     return old.hasCompleted ? !exitsOnPurpose(spec) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
-    wanted.some(({ spec }) =>
-      earlierWritersOf(view, spec).some(({ service }) => service.spec.Name === added.Name),
-    ) ||
-    wanted.some(({ spec }) =>
-      takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
+    wanted.some(
+      ({ spec }) =>
+        earlierWritersOf(view, spec).some(({ service }) => service.spec.Name === added.Name) ||
+        takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
     );
   return [
     ...present.services
@@ -543,7 +540,7 @@ function changesOf(
   if (isParked(view.serviceByName(spec.Name)!)) return [{ name: spec.Name, differences }];
   const unlike = history
     .flatMap(({ content }) => servicesIn(content).get(spec.Name) ?? [])
-    .map((each) => differencesOf(view, live, each.spec).map(({ field }) => field));
+    .map((each) => changedFields(view, live, each.spec));
   const overwrites = differences
     .map(({ field }) => field)
     .filter((field) => unlike.every((fields) => fields.includes(field)));

@@ -23,7 +23,7 @@ import { essence } from '../../objects/services/admission/scaled-spec.js';
 import { ServiceSpecDto } from '../../objects/services/service-spec.dto.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 import type { DeploymentRequestDto, StackUndoRequestDto } from './deployments.dto.js';
-import { differencesOf } from './stack-content.js';
+import { changedFields } from './stack-content.js';
 
 type Row = Readonly<Deployment>;
 export type SentRequest =
@@ -134,7 +134,7 @@ function fieldDifferences(view: ClusterView, row: Row, recorded: ServiceSpec, se
   }) as [ServiceSpec, ServiceSpec];
   // For a token, admission may keep the stored spec in place of one that only lists things in another order.
   if (isDeepStrictEqual(essence(before), essence(after))) return [];
-  return differencesOf(view, before, after).map(({ field }) => field);
+  return changedFields(view, before, after);
 }
 
 /** Returns a copy without what the cluster adds. */

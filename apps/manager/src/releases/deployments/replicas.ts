@@ -24,6 +24,7 @@ import {
   updateRules,
 } from '#libs/orchestrator';
 import { specIn, type Deployment, type Step } from './deployment-table.js';
+import { withWarnings } from './step-outcome.js';
 
 export interface Replicas {
   wanted: number;
@@ -82,8 +83,8 @@ export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): bo
 export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: number): Step {
   const service =
     step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;
-  const replicas = service && replicasOf(view, service);
-  if (service === undefined || replicas === undefined) return step;
+  if (service === undefined) return step;
+  const replicas = replicasOf(view, service);
   const tolerates = updateRules(service.spec.UpdateConfig).maxFailureRatio > 0 && !isScheduled(view, service);
   const count = `it runs ${replicas.running} of ${replicas.wanted} replicas`;
   const fault =
@@ -92,9 +93,7 @@ export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: numbe
       : tolerates && keepsCrashing(view, service, 0, nowMs)
         ? 'some replicas keep crashing, which max_failure_ratio allows'
         : replicas.displaced > 0 && `${count}, and no node has room for the rest`;
-  if (!fault) return step;
-  const warning = `${fault}. See "enxame why ${step.name}"`;
-  return { ...step, warnings: [...(step.warnings ?? []), warning] };
+  return fault ? withWarnings(step, `${fault}. See "enxame why ${step.name}"`) : step;
 }
 
 /** A global service wants a task on each node that has one and is not down, and at least one if any node is meant. */
@@ -176,8 +175,6 @@ function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: nu
     nowMs - updatedAtMs < Math.min(2 * lifeMs, limits.crashLoopMs)
   );
 }
-
-export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
 function tasksOf(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
   return view

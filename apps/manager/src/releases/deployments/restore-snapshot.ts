@@ -17,7 +17,7 @@ import type { DataRun } from './data-run.js';
 import { lateWriters, placesOf, requireNoJob } from './data-undo.js';
 import type { DataVolume, Deployment } from './deployment-table.js';
 import { planHolds } from './holds.js';
-import { refusal } from './snapshot-rules.js';
+import { refusal } from '../refusal.js';
 
 /** Another try cannot cure this failure. */
 export class ChangedSnapshotError extends EnxameError {}

@@ -3,6 +3,7 @@ import { isJob, isWanted, type ClusterView } from '#libs/model';
 import { exitsOnPurpose, hasLostLease, isScheduled, mayRunUnseen, wasInterrupted } from '#libs/orchestrator';
 import type { Step } from './deployment-table.js';
 import { hasCompletedTask } from './judge-service.js';
+import { withWarnings } from './step-outcome.js';
 
 /**
  * Warns about a service that exits with code 0 and is restarted. Compose would leave it stopped, and the Compose file
@@ -17,7 +18,7 @@ export function withRerunWarning(view: ClusterView, step: Step): Step {
   // A program with a health check is a server, which has only been restarted.
   if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
   if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
-  return hasCompletedTask(view, service) ? { ...step, warnings: [...(step.warnings ?? []), warning] } : step;
+  return hasCompletedTask(view, service) ? withWarnings(step, warning) : step;
 }
 
 /** A job that goes down with its machine is retried if its restart policy says so. One on a node that is down may run on. */
@@ -34,5 +35,5 @@ export function withInterruptionWarning(view: ClusterView, step: Step): Step {
   const warning = mayRunUnseen(view, cut)
     ? `it may still be running on ${place}, which is down. It is stopped when that node returns, and no deployment runs it again until then`
     : `it was stopped in the middle of its run on ${place}. What it had changed by then stays`;
-  return step.warnings?.includes(warning) ? step : { ...step, warnings: [...(step.warnings ?? []), warning] };
+  return step.warnings?.includes(warning) ? step : withWarnings(step, warning);
 }

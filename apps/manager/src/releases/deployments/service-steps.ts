@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   EnxameError,
+  invalidArgument,
   isEnxameError,
   isJob,
   stackLabel,
@@ -108,9 +109,7 @@ export function writeService(
       ? (onFormerService(context, spec, update) ??
         planCreate(context, context.newId<ServiceId>(), spec, auth))
       : update(context, live);
-  if (write.refusals.length > 0) throw write.refusals[0];
-  transaction.add(live ? write.changes : withAddressesOf(found, write.changes));
-  return write;
+  return accepted(transaction, live ? write : { ...write, changes: withAddressesOf(found, write.changes) });
 }
 
 /** Adds the write to the transaction, or throws its first refusal. */
@@ -213,14 +212,11 @@ export function inOrder(steps: readonly Step[]): Step[] {
     if (ordered.has(step)) return;
     const chain = [...path, step.name];
     if (path.includes(step.name))
-      throw new EnxameError('invalid-argument', `the services wait for each other: ${chain.join(' -> ')}`);
+      throw invalidArgument(`the services wait for each other: ${chain.join(' -> ')}`);
     for (const { name } of step.after ?? []) {
       const other = byName.get(name);
       if (other === undefined)
-        throw new EnxameError(
-          'invalid-argument',
-          `service ${step.name} waits for ${name}, which is not in the deployment`,
-        );
+        throw invalidArgument(`service ${step.name} waits for ${name}, which is not in the deployment`);
       visit(other, chain);
     }
     ordered.add(step);

@@ -13,25 +13,20 @@ import {
   takesSite,
   widensRoute,
 } from '#libs/compose/changes';
-import {
-  EnxameError,
-  isJob,
-  serviceLabels,
-  settingsOf,
-  type ClusterView,
-  type ServiceSpec,
-} from '#libs/model';
+import { isJob, serviceLabels, settingsOf, type ClusterView, type ServiceSpec } from '#libs/model';
 import { stableVersion } from '#libs/orchestrator';
 import { whyRouteIsTaken } from '../../objects/services/admission/held-claims.js';
 import {
   changeOf,
   historyOf,
+  lastRelease,
   withheldSitesOf,
   type DeployedService,
   type Deployment,
   type Step,
 } from './deployment-table.js';
 import { replicasOf } from './replicas.js';
+import { refusal } from '../refusal.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
 /** These say where the tasks listen, which may change with the version. */
@@ -93,8 +88,7 @@ export function sitesToWithhold(
       ?.steps.find(({ name }) => name === spec.Name) ?? {};
   if (withheldSites?.length && replicasMaxOf(spec) === 0) return { withheldSites };
   const change = specChangeOf(view, spec);
-  const served =
-    historyOf(view, stack).findLast(({ state }) => state === 'succeeded')?.content.services ?? [];
+  const served = lastRelease(view, stack)?.content.services ?? [];
   // A wider route only stands in for a service that has made way.
   const standsIn = (other: ServiceSpec, site: string): boolean =>
     served.some(
@@ -194,6 +188,6 @@ export function requireFreeRoutes(
   for (const { spec } of services) {
     const isRecreated = steps.some(({ name, action }) => name === spec.Name && action === 'recreate');
     const reason = whyRouteIsTaken(view, spec, { isRecreated });
-    if (reason !== undefined) throw new EnxameError('failed-precondition', `service ${spec.Name}: ${reason}`);
+    if (reason !== undefined) throw refusal(`service ${spec.Name}: ${reason}`);
   }
 }

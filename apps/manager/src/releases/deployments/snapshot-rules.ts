@@ -1,6 +1,5 @@
 /** Decides what a deployment's snapshot covers, which snapshot an undo restores, and which ones are kept. Pure. */
 import {
-  EnxameError,
   isEnxameError,
   serviceLabels,
   settingsOf,
@@ -38,14 +37,13 @@ import {
 import { lastOtherSuccess } from './history.js';
 import { needsAnotherTry } from './judge-service.js';
 import { runsOnce, servicesOf } from './stack-content.js';
+import { refusal } from '../refusal.js';
 
 /** Usually two are kept. The others are from before deployments that failed or were undone. */
 const snapshotsMax = 8;
 
 type History = readonly Readonly<Deployment>[];
 type Snapshot = Readonly<Draft<StackSnapshot>>;
-
-export const refusal = (message: string): EnxameError => new EnxameError('failed-precondition', message);
 
 /** Returns the node as the cluster knows it now. Throws unless it can take and restore snapshots. `role` follows its name. */
 export function usableNode(view: ClusterView, reference: NodeReference, role: string): NodeReference {

@@ -73,6 +73,9 @@ export function differencesOf(view: ClusterView, from: ServiceSpec, to: ServiceS
   return differences(from, withAutoscaledCount(to, from), { networks, payloads: new Map() });
 }
 
+export const changedFields = (view: ClusterView, from: ServiceSpec, to: ServiceSpec): string[] =>
+  differencesOf(view, from, to).map(({ field }) => field);
+
 /** Keeps the live replica count of an autoscaled service, because the autoscaler owns that count. */
 export function withAutoscaledCount(spec: ServiceSpec, live: ServiceSpec): ServiceSpec {
   const isAutoscaled = [spec, live].every(

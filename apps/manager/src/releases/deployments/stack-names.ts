@@ -13,7 +13,7 @@ import {
   type StackNamesItem,
 } from '#libs/model';
 import type { ItemKind, NodeReports } from '../../cluster/sessions/index.js';
-import { deployments, historyOf, isOpen, type Deployment } from './deployment-table.js';
+import { deployments, historyOf, isOpen, lastRelease, type Deployment } from './deployment-table.js';
 
 /** A command counts as ended if its node has not reported it for this long. */
 const unreportedMsMax = 10_000;
@@ -93,7 +93,7 @@ export const stackNames = (
       deploys.lastEnded.delete(id);
       return undefined;
     }
-    const succeeded = historyOf(view, id).findLast(({ state }) => state === 'succeeded');
+    const succeeded = lastRelease(view, id);
     const deployedBy = [succeeded?.id, deploys.lastEnded.get(id)].filter((each) => each !== undefined);
     const revisions = services.map(({ revisionId }) => revisionId).sort();
     return {

@@ -18,5 +18,8 @@ export const withOutcome = (step: Step, text: string, isWarning?: true): Step =>
   outcome: { text, ...(isWarning && { isWarning }) },
 });
 
+export const withWarnings = (step: Step, ...added: string[]): Step =>
+  added.length === 0 ? step : { ...step, warnings: [...(step.warnings ?? []), ...added] };
+
 /** The step as an ended deployment shows it. */
 export const closed = (step: Step): Step => (step.state === 'queued' ? { ...step, state: 'skipped' } : step);

@@ -5,7 +5,6 @@ import {
   isExclusive,
   EnxameError,
   isEnxameError,
-  isWanted,
   routeSecretsOf,
   satisfiesConstraints,
   type Change,
@@ -15,12 +14,13 @@ import {
   type ServiceSpec,
 } from '#libs/model';
 import {
+  findRollout,
   hasWritableData,
   heldServices,
-  isWorker,
-  findRollout,
   isHalted,
+  isWorker,
   latestRollout,
+  runningTasksOf,
   usesAnonymousVolumes,
 } from '#libs/orchestrator';
 import { routeWarnings } from '../../traffic/gateway/route-warnings.js';
@@ -28,18 +28,11 @@ import { userOf } from '../../objects/networks/network-users.js';
 import { downtimeOf } from '../../objects/services/admission/update-plan.js';
 import { secondWriterError } from '../../objects/services/exclusive-volumes.js';
 import { planCheck, planRemoval, type ServiceWrite } from '../../objects/services/service-changes.js';
-import { attempt } from './attempt.js';
 import { requireNoUnseenRun } from './awaited-jobs.js';
-import {
-  servicesIn,
-  hasMadeWay,
-  type DeployedService,
-  type Deployment,
-  type Step,
-} from './deployment-table.js';
+import { servicesIn, hasMadeWay, type Deployment, type Step } from './deployment-table.js';
 import { rivalOf, successorsOf } from './handover-order.js';
 import { resultOf, needsAnotherTry } from './judge-service.js';
-import { keptNetworksWarning, writeWithOldNetworks } from './kept-networks.js';
+import { keptNetworksWarning, withOldNetworks } from './kept-networks.js';
 import { isOnlyRelabelled } from './manual-changes.js';
 import { completionOf } from './one-off-services.js';
 import { isParked, planParking } from './parked-services.js';
@@ -55,8 +48,8 @@ import {
   withSitesOf,
 } from './site-handover.js';
 import { fingerprintOf } from './stack-content.js';
-import { Transaction } from './transaction.js';
-import { withOutcome } from './step-outcome.js';
+import { attempt, Transaction } from './transaction.js';
+import { withOutcome, withWarnings } from './step-outcome.js';
 
 export function startStep(transaction: Transaction, deployment: Readonly<Deployment>, step: Step): Step {
   return attempt(
@@ -70,14 +63,8 @@ export function startStep(transaction: Transaction, deployment: Readonly<Deploym
       });
     },
     (error) => {
-      const verb = {
-        create: 'create',
-        remove: 'remove',
-        update: 'update',
-        recreate: 'update',
-        keep: 'check',
-      };
-      const text = `cannot ${verb[step.action]} ${step.kind} ${step.name}: ${plainly(error)}`;
+      const verb = step.action === 'keep' ? 'check' : step.action.replace('recreate', 'update');
+      const text = `cannot ${verb} ${step.kind} ${step.name}: ${plainly(error)}`;
       // The new version is already running, so a failure to prune is only a warning.
       return step.stage === 'prune' && step.action === 'remove'
         ? { ...step, state: 'done', text: 'not removed', warnings: [text] }
@@ -131,10 +118,20 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
   const comesBack =
     (live === undefined || (isHalted(live) && step.action === 'keep')) &&
     !isDataRestored(transaction.view, deployment.stack);
-  const keeping = writeWithOldSites(transaction, deployment, service);
+  // The old routes or networks are dropped at once if the cluster refuses them with the new spec.
+  const tryWrite = (spec: ServiceSpec | undefined): ServiceWrite | undefined =>
+    spec &&
+    attempt<ServiceWrite | undefined>(
+      transaction,
+      (draft) => writeService(draft, kind, { ...service, spec }),
+      () => undefined,
+    );
+  const keeping = tryWrite(withOldSites(transaction.view, deployment, service.spec));
   const hasCallers = live !== undefined && !isHalted(live) && !isParked(live);
   const bridging =
-    keeping || !hasCallers ? undefined : writeWithOldNetworks(transaction, deployment, service);
+    keeping || !hasCallers
+      ? undefined
+      : tryWrite(withOldNetworks(transaction.view, deployment, service.spec));
   const { spec, warnings, rolloutId } = keeping ?? bridging ?? writeService(transaction, kind, service);
   const written = transaction.view.serviceByName(step.name)!;
   const isGap = hasGap(transaction.view, deployment, step, written);
@@ -189,27 +186,10 @@ function hasGap(
 /** A global service stops at once on the nodes that no longer qualify, so a mistyped constraint must not be written. */
 function requireNode(view: ClusterView, live: Readonly<Service> | undefined, spec: ServiceSpec): void {
   if (live === undefined || spec.Mode?.Global === undefined) return;
-  const isRunning = view
-    .tasksOfService(live.id)
-    .some((task) => isWanted(task) && task.status.state === 'running');
   const { Constraints } = spec.TaskTemplate.Placement ?? {};
-  if (isRunning && ![...view.nodes.all()].some((node) => satisfiesConstraints(node, Constraints)))
+  const hasNode = [...view.nodes.all()].some((node) => satisfiesConstraints(node, Constraints));
+  if (!hasNode && runningTasksOf(view, live).length > 0)
     throw new EnxameError('conflict', 'no node meets its constraints');
-}
-
-/** Returns undefined if the service need not keep its old routes, or if they do not fit its new spec. */
-function writeWithOldSites(
-  transaction: Transaction,
-  deployment: Readonly<Deployment>,
-  service: DeployedService,
-): ServiceWrite | undefined {
-  const spec = withOldSites(transaction.view, deployment, service.spec);
-  if (spec === undefined) return undefined;
-  return attempt<ServiceWrite | undefined>(
-    transaction,
-    (draft) => writeService(draft, deployment.kind, { ...service, spec }),
-    () => undefined,
-  );
 }
 
 /** Ends the handover of routes. The writes share a transaction, so that the gateways switch all routes at once. */
@@ -235,23 +215,19 @@ export function dropOldSites(
     markDeployed(draft, step.name, deployment);
     return { ...step, state: 'running', text: 'switching routes', rolloutId };
   };
-  const withWarnings = (draft: Transaction, step: Step): Step => ({
-    ...step,
-    warnings: [
-      ...(step.warnings ?? []),
-      ...lastingRouteWarnings(
-        draft,
-        { ...deployment, steps: steps.filter((each) => !each.keepsSites) },
-        draft.view.serviceByName(step.name)!.spec,
-      ),
-    ],
-  });
+  const withRouteWarnings = (draft: Transaction, step: Step): Step => {
+    const others = { ...deployment, steps: steps.filter((each) => !each.keepsSites) };
+    return withWarnings(
+      step,
+      ...lastingRouteWarnings(draft, others, draft.view.serviceByName(step.name)!.spec),
+    );
+  };
   return attempt<Step[]>(
     transaction,
     (draft) =>
       steps
         .map((step) => write(draft, step))
-        .map((step, index) => (steps[index]!.keepsSites ? withWarnings(draft, step) : step)),
+        .map((step, index) => (steps[index]!.keepsSites ? withRouteWarnings(draft, step) : step)),
     (error) =>
       steps.map(({ keepsSites, ...step }): Step => {
         const text = `cannot switch the routes: ${plainly(error)}`;

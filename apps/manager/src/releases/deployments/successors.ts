@@ -3,16 +3,16 @@
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
 import { givesUp, mountedDataOf, publishedPortsOf, takesOver } from '#libs/compose/changes';
+import { describeError, type ClusterView, type ServiceSpec, type Task } from '#libs/model';
 import {
-  describeError,
-  EnxameError,
-  isTerminal,
-  isWanted,
-  type ClusterView,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
-import { limits, isLostVolume, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+  isLive,
+  isLostVolume,
+  isScheduled,
+  limits,
+  referenceTo,
+  runs,
+  type NodeReference,
+} from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
@@ -20,7 +20,7 @@ import { rollbackConfigOf } from './consequences.js';
 import { changeOf, type Step, type DeployedService, type Deployment } from './deployment-table.js';
 import { successorsOf } from './handover-order.js';
 import { ownersOf } from './job-holds.js';
-import { runs } from './replicas.js';
+import { refusal } from '../refusal.js';
 
 const answerMs = 10_000;
 
@@ -88,14 +88,14 @@ export function obstacleOf(
     return undefined;
   const obstacles = fitsOf(input, deployment).flatMap(({ service, stopped, fit }): Obstacle | [] => {
     const { Name: name, TaskTemplate } = service.spec;
-    const refusal = (cause: string): string =>
+    const reasonOf = (cause: string): string =>
       `${name}: ${cause}. No service was changed, because ${stopped} would stop for it`;
     const node = [...input.view.nodes.all()].find((each) => each.description.hostname === fit.nodes[0]?.node);
     if (node === undefined)
       return {
         name,
         text: 'waiting for a node',
-        reason: refusal(fit.reason ?? 'no node accepts it'),
+        reason: reasonOf(fit.reason ?? 'no node accepts it'),
         waitMs: limits.shortWaitMs,
       };
     const error = input.images?.pull(service, referenceTo(node));
@@ -106,7 +106,7 @@ export function obstacleOf(
       : {
           name,
           text,
-          reason: refusal(`cannot get image ${TaskTemplate.ContainerSpec?.Image}: ${error}`),
+          reason: reasonOf(`cannot get image ${TaskTemplate.ContainerSpec?.Image}: ${error}`),
           waitMs: 0,
         };
   });
@@ -126,10 +126,7 @@ export function requireRoom(input: FitInput, undo: Plan): void {
       (each) => each.fit.placed === 0 && !awaitsRestore(input.view, undo, each.service.spec),
     ) ?? {};
   if (service !== undefined)
-    throw new EnxameError(
-      'failed-precondition',
-      `the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`,
-    );
+    throw refusal(`the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`);
 }
 
 /** For the same plan. The old tasks of a service that does not fit stay. */
@@ -182,7 +179,7 @@ const losesPort = ({ before, after }: Record<'before' | 'after', ServiceSpec | u
 
 /** A task that waits for its node would serve again by itself, unlike one that a deployment has removed. */
 const servesOrMoves = (task: Readonly<Task>): boolean =>
-  runs(task) || (task.cause === 'drain' && isWanted(task) && !isTerminal(task.status.state));
+  runs(task) || (task.cause === 'drain' && isLive(task));
 
 /** The running services that stop before this one starts, or before it can be updated. */
 function stoppedFor(

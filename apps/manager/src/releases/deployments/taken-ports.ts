@@ -2,6 +2,7 @@
 import { type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { findPortConflict } from '#libs/network';
 import { type Step } from './deployment-table.js';
+import { withWarnings } from './step-outcome.js';
 
 /** For a service that goes back to `spec`: leaves out the ports that it cannot have back, and adds a warning to its step. */
 export function withoutTakenPorts(
@@ -21,7 +22,7 @@ export function withoutTakenPorts(
   const warning = `it went back without port ${numbers}, which another service has taken. An undo returns the port too`;
   return {
     spec: withPorts(ports.filter((port) => !taken.includes(port))),
-    step: { ...step, warnings: [...(step.warnings ?? []), warning] },
+    step: withWarnings(step, warning),
   };
 }
 

@@ -1,7 +1,8 @@
 /** A sequence of planned changes. Each change is planned against the state that the earlier ones produce. Pure. */
-import type { Change, ClusterView } from '#libs/model';
+import { isEnxameError, type Change, type ClusterView, type EnxameError } from '#libs/model';
 import { previewChanges } from '#libs/store';
 import type { WriteContext } from '../../objects/services/service-changes.js';
+import { type Step } from './deployment-table.js';
 
 export class Transaction {
   readonly changes: Change[] = [];
@@ -24,5 +25,22 @@ export class Transaction {
     const { state } = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs });
     this.context = { ...this.context, view: state };
     this.changes.push(...changes);
+  }
+}
+
+/** Adds all changes of `write` to the transaction, or none if the cluster refuses one. */
+export function attempt<Result = Step>(
+  transaction: Transaction,
+  write: (draft: Transaction) => NoInfer<Result>,
+  refused: (error: EnxameError) => NoInfer<Result>,
+): Result {
+  const draft = new Transaction(transaction.context);
+  try {
+    const step = write(draft);
+    transaction.add(draft.changes);
+    return step;
+  } catch (error) {
+    if (!isEnxameError(error)) throw error;
+    return refused(error);
   }
 }

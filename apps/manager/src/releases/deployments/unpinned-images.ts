@@ -3,20 +3,19 @@
  * records which images its tasks ran, and an undo names those by digest. Pure.
  */
 import { mountedDataOf, replicasMaxOf } from '#libs/compose/changes';
-import { type Service, isWanted, wantedReplicas, type ClusterView, type Task } from '#libs/model';
+import { type Service, wantedReplicas, type ClusterView } from '#libs/model';
 import {
   exitsOnPurpose,
-  mayExit,
   hasTagMoved,
   isTaskOf,
+  mayExit,
+  runs,
   tasksOf,
   unpinnedImageOf,
   withImage,
 } from '#libs/orchestrator';
 import type { DeployedService, Deployment, StackContent, Step } from './deployment-table.js';
 import { isSameSpec, runsOnce } from './stack-content.js';
-
-const isRunning = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
 /** A worker that exits with code 0 and is started again has no task between its runs. */
 const isPeriodic = (view: ClusterView, service: Readonly<Service>): boolean =>
@@ -34,8 +33,8 @@ export function withRunningImages(view: ClusterView, content: StackContent): Sta
         status.container && view.revisions.get(revisionId)?.taskTemplate.ContainerSpec?.Image === name,
     );
     const { revisionId } = view.serviceByName(service.spec.Name) ?? {};
-    const witnesses = tasks.some(isRunning)
-      ? tasks.filter(isRunning)
+    const witnesses = tasks.some(runs)
+      ? tasks.filter(runs)
       : tasks
           .filter((task) => task.revisionId === revisionId)
           .sort((a, b) => a.version - b.version)
@@ -58,7 +57,7 @@ export function withRecordedImage(
   const { spec, image } = service;
   const name = unpinnedImageOf(spec);
   if (name === undefined || image === undefined) return service;
-  const running = tasksOf(view, spec).filter(isRunning);
+  const running = tasksOf(view, spec).filter(runs);
   const kept = running.filter((task) => isTaskOf(view, spec, task));
   const live = view.serviceByName(spec.Name);
   const wanted = spec.Mode?.Replicated?.Replicas ?? (live && wantedReplicas(live)) ?? running.length;

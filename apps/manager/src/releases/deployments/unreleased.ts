@@ -1,7 +1,7 @@
 /** What unsuccessful deployments have left in a stack. An undo must never return to that. Pure. */
 import type { ClusterView, Service, ServiceSpec } from '#libs/model';
-import { historyOf } from './deployment-table.js';
-import { differencesOf, isSameSpec, runsOnce } from './stack-content.js';
+import { historyOf, lastRelease, specIn } from './deployment-table.js';
+import { changedFields, isSameSpec, runsOnce } from './stack-content.js';
 
 /** True if a deployment has brought the service's version, and none has succeeded with it. */
 export function isUnreleased(view: ClusterView, stack: string, service: Readonly<Service>): boolean {
@@ -17,14 +17,13 @@ export function isUnreleased(view: ClusterView, stack: string, service: Readonly
 
 /** True if an unsuccessful deployment's new image runs in one service, and another still has the image that it was to replace. */
 export function isHalfReleased(view: ClusterView, stack: string): boolean {
-  const history = historyOf(view, stack);
-  const [released, latest] = [history.findLast(({ state }) => state === 'succeeded'), history.at(-1)];
+  const [released, latest] = [lastRelease(view, stack), historyOf(view, stack).at(-1)];
   if (released === undefined || latest?.kind !== 'deploy') return false;
   const isSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
-    !differencesOf(view, a, b).some(({ field }) => field === 'image');
+    !changedFields(view, a, b).includes('image');
   const sides = latest.content.services.flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name)?.spec;
-    const old = released.content.services.find((each) => each.spec.Name === spec.Name)?.spec;
+    const old = specIn(released, spec.Name);
     if (!live || !old || runsOnce(view, spec) || isSameImage(old, spec)) return [];
     return isSameImage(live, spec) ? 'new' : isSameImage(live, old) ? 'old' : [];
   });

@@ -15,9 +15,9 @@ import { Body, Controller, Delete, HttpCode, Inject, Param, Put } from '@nestjs/
 import { storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import { NodeVolumes } from '../../data/volumes/node-volumes.js';
-import { refusal } from '../deployments/snapshot-rules.js';
 import { previewPolicies, previews, type PreviewTerms } from './preview-tables.js';
 import { PreviewPolicyDto } from './previews.dto.js';
+import { refusal } from '../refusal.js';
 
 const listMsMax = 40_000;
 

@@ -4,7 +4,6 @@
  */
 import {
   asPreview,
-  EnxameError,
   isJob,
   previewStackOf,
   serviceLabels,
@@ -17,11 +16,10 @@ import {
 import { dependenciesOf, findDependency } from '#libs/orchestrator';
 import { networkRefusal, serviceRefusal } from '../../access/tokens/policy/spec-allowlist.js';
 import { owns, previewPolicies, previews, rulesOf, scrubNameOf, type Preview } from './preview-tables.js';
+import { refusal } from '../refusal.js';
 
 const servicesMax = 50;
 const { isScrub: scrubLabel } = serviceLabels.preview;
-
-const refusal = (message: string): EnxameError => new EnxameError('failed-precondition', message);
 
 /** Finds the preview by the service's name or by its stack, so that neither can be changed to escape the rules. */
 function previewOf(view: ClusterView, { Name, Labels }: ServiceSpec): Readonly<Preview> | undefined {

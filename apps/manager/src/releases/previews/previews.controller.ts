@@ -21,10 +21,10 @@ import {
   type Access,
 } from '../../api/routing/index.js';
 import type { Clock } from '../../timing/clock.js';
-import { refusal } from '../deployments/snapshot-rules.js';
 import { copiesOf, releaseOf } from './preview-data.js';
 import { owns, previewPolicies, previews, type Preview } from './preview-tables.js';
 import { PreviewDto, PreviewListDto, PreviewRequestDto } from './previews.dto.js';
+import { refusal } from '../refusal.js';
 
 const lifeSecondsDefault = 3 * 86_400;
 

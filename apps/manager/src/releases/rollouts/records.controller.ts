@@ -5,6 +5,7 @@ import { storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, Permission, requireInScope, type Access } from '../../api/routing/index.js';
 import { RolloutRecordDto, RolloutWaitQueryDto } from './rollouts.dto.js';
 import { presentRecord } from './rollouts.presenter.js';
+import { untilStored } from '../until-stored.js';
 
 @Controller('enxame/v1/rollouts')
 export class RolloutRecordsController {
@@ -21,13 +22,14 @@ export class RolloutRecordsController {
     @Param('id') id: string,
     @Query() { wait = 0 }: RolloutWaitQueryDto,
   ): Promise<RolloutRecordDto> {
-    const untilMs = performance.now() + wait * 1000;
-    for (;;) {
-      const record = this.#read(access, id);
-      const leftMs = untilMs - performance.now();
-      if (record.state !== 'running' || leftMs <= 0) return record;
-      await this.#changeOf(serviceOfRollout(id), leftMs);
-    }
+    const isRunning = (): boolean | undefined =>
+      this.store
+        .view()
+        .services.get(serviceOfRollout(id))
+        ?.rollouts?.some((each) => each.id === id && each.state === 'running');
+    if (this.#read(access, id).state === 'running')
+      await untilStored(this.store, wait * 1000, () => !isRunning());
+    return this.#read(access, id);
   }
 
   #read(access: Access, id: string): RolloutRecordDto {
@@ -38,20 +40,5 @@ export class RolloutRecordsController {
       throw new EnxameError('not-found', `rollout ${id} not found`);
     requireInScope(access, 'service', { TaskTemplate: {}, ...found.owner });
     return presentRecord(view, rollout);
-  }
-
-  /** Resolves when the service changes or the timeout expires. */
-  #changeOf(serviceId: string, timeoutMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const finish = (): void => {
-        clearTimeout(timer);
-        unwatch();
-        resolve();
-      };
-      const timer = setTimeout(finish, Math.ceil(timeoutMs)).unref();
-      const unwatch = this.store.watch(({ changes }) => {
-        if (changes.some(({ table, id }) => table === 'services' && id === serviceId)) finish();
-      });
-    });
   }
 }

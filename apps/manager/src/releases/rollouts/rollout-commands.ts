@@ -24,6 +24,7 @@ import {
 } from '#libs/orchestrator';
 import { rollbackTarget, type Restoration } from '../../objects/services/service-changes.js';
 import { historyOf, isOpen } from '../deployments/deployment-table.js';
+import { refusal } from '../refusal.js';
 
 /**
  * Throws if `id` is given and is not the latest rollout. A user who has tested one version must not release or stop
@@ -124,8 +125,4 @@ function lastGood(view: ClusterView, name: string, history: readonly HistoryEntr
   throw refusal(
     `service ${name} has no earlier revision that succeeded${since}. See "enxame rollout history ${name}"${choice}`,
   );
-}
-
-function refusal(message: string): EnxameError {
-  return new EnxameError('failed-precondition', message);
 }

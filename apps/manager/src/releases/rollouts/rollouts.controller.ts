@@ -1,5 +1,5 @@
 import { findService } from '#libs/docker-api';
-import { rolloutHeader, type ClusterStore, type Service } from '#libs/model';
+import { rolloutHeader, type ClusterStore, type ClusterView, type Service } from '#libs/model';
 import { findRollout } from '#libs/orchestrator';
 import { Body, Controller, Get, HttpCode, Inject, Param, Post, Query, Res } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
@@ -19,6 +19,11 @@ import { describePromotion } from './promotion-plan.js';
 import { abortTarget, promotion, requireLatest, undoTarget } from './rollout-commands.js';
 import { HistoryDto, NamedRolloutDto, RolloutDto, UndoRequestDto } from './rollouts.dto.js';
 import { presentHistory, presentRecord, presentRollout } from './rollouts.presenter.js';
+
+const aborting = (id: string | undefined) => (view: ClusterView, service: Readonly<Service>) => {
+  requireLatest(service, id);
+  return abortTarget(view, service);
+};
 
 @Controller('enxame/v1/services/:service')
 export class RolloutsController {
@@ -49,9 +54,7 @@ export class RolloutsController {
     @Param('service') reference: string,
     @Query() { id }: NamedRolloutDto,
   ): UpdatePlanDto {
-    const service = this.#find(access, reference);
-    requireLatest(service, id);
-    return describePromotion(access, this.store.view(), service);
+    return describePromotion(access, this.store.view(), this.#find(access, reference, id));
   }
 
   @Post('rollout/promote')
@@ -66,11 +69,9 @@ export class RolloutsController {
     @Param('service') reference: string,
     @Query() { id }: NamedRolloutDto,
   ): Promise<RolloutDto> {
-    await proposeInSequence(this.store, () => {
-      const service = this.#find(access, reference);
-      requireLatest(service, id);
-      return [promotion(service, authorOf(access))];
-    });
+    await proposeInSequence(this.store, () => [
+      promotion(this.#find(access, reference, id), authorOf(access)),
+    ]);
     return this.getRollout(access, reference);
   }
 
@@ -82,10 +83,7 @@ export class RolloutsController {
     @Param('service') reference: string,
     @Query() { id }: NamedRolloutDto,
   ): UpdatePlanDto {
-    return this.writer.describeRestore(access, reference, (view, service) => {
-      requireLatest(service, id);
-      return abortTarget(view, service);
-    });
+    return this.writer.describeRestore(access, reference, aborting(id));
   }
 
   @Post('rollout/abort')
@@ -98,12 +96,8 @@ export class RolloutsController {
     @Query() { id }: NamedRolloutDto,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<RolloutDto> {
-    const written = await this.writer.restore(access, reference, (view, service) => {
-      requireLatest(service, id);
-      return abortTarget(view, service);
-    });
-    void reply.header(rolloutHeader, written.rolloutId);
-    return this.#answer(access, reference, written);
+    const written = await this.writer.restore(access, reference, aborting(id));
+    return this.#answer(access, reference, written, reply);
   }
 
   @Get('rollout/undo/plan')
@@ -130,20 +124,26 @@ export class RolloutsController {
     const written = await this.writer.restore(access, reference, (view, service) =>
       undoTarget(view, service, to),
     );
-    void reply.header(rolloutHeader, written.rolloutId);
-    return this.#answer(access, reference, written);
+    return this.#answer(access, reference, written, reply);
   }
 
   /** Returns the record of the caller's own rollout, even if another write has already followed it. */
-  #answer(access: Access, reference: string, { warnings, rolloutId }: Written): RolloutDto {
+  #answer(
+    access: Access,
+    reference: string,
+    { warnings, rolloutId }: Written,
+    reply: FastifyReply,
+  ): RolloutDto {
+    void reply.header(rolloutHeader, rolloutId);
     const view = this.store.view();
     const record = presentRecord(view, findRollout(view, rolloutId)!);
     return { ...this.getRollout(access, reference), record, warnings };
   }
 
-  #find(access: Access, reference: string): Readonly<Service> {
+  #find(access: Access, reference: string, rolloutId?: string): Readonly<Service> {
     const service = findService(this.store.view(), reference);
     requireInScope(access, 'service', service.spec);
+    requireLatest(service, rolloutId);
     return service;
   }
 }

@@ -2,7 +2,6 @@
 import { rolloutKeyOf } from '#libs/gateway';
 import {
   isUndecided,
-  isWanted,
   waitingForPorts,
   type ClusterView,
   type Rollout,
@@ -16,6 +15,7 @@ import {
   rolloutsAround,
   rolloutSettings,
   rolloutWaitOf,
+  runningTasksOf,
   serviceOfRollout,
   specHistory,
   TemplateComparison,
@@ -41,9 +41,7 @@ export function presentRollout(view: ClusterView, service: Readonly<Service>): R
   const { state, message } = stateOf(service, latest);
   const failed = state === 'rolling-back' || state === 'rolled-back' ? history.at(-2) : undefined;
   const templates = new TemplateComparison(view);
-  const running = view
-    .tasksOfService(service.id)
-    .filter((task) => isWanted(task) && task.status.state === 'running');
+  const running = runningTasksOf(view, service);
   const updated = running.filter((task) => templates.runsButForConstraints(task, revisionId));
   return {
     service: spec.Name,

@@ -105,11 +105,10 @@ export class CronController {
   @Permission('operator', { scoped: true })
   @Operation({ summary: 'Show what running a scheduled service now would do', response: ActionPlanDto })
   planCronRun(@Caller() access: Access, @Param('service') reference: string): ActionPlanDto {
-    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
-    const { service, job } = findJob(view, access, reference);
-    const history = new RunHistory({ view, nowMs }, service, job);
+    const job = this.#jobNow(access, reference);
+    const { view, service, history } = job;
     const earlier = history.running.map(({ number }) => number);
-    const run = startManualRun({ view, nowMs, service, history });
+    const run = startManualRun(job);
     const image = service.spec.TaskTemplate.ContainerSpec?.Image.split('@')[0];
     const isPaused = presentJob(view, service)?.pausedAt !== undefined;
     return {
@@ -177,6 +176,12 @@ export class CronController {
     }));
   }
 
+  #jobNow(access: Access, reference: string): JobNow {
+    const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
+    const { service, job } = findJob(view, access, reference);
+    return { view, nowMs, service, history: new RunHistory({ view, nowMs }, service, job) };
+  }
+
   /** `plan` is called again if the leader or another request has changed the job meanwhile. */
   async #change<Answer>(
     access: Access,
@@ -184,17 +189,11 @@ export class CronController {
     plan: (job: JobNow) => { changes: Change[]; answer(): Answer },
   ): Promise<Answer> {
     for (let attempt = 1; ; attempt++) {
-      const [view, nowMs] = [this.store.view(), this.clock.nowMs()];
-      const { service, job } = findJob(view, access, reference);
-      const { changes, answer } = plan({
-        view,
-        nowMs,
-        service,
-        history: new RunHistory({ view, nowMs }, service, job),
-      });
+      const job = this.#jobNow(access, reference);
+      const { changes, answer } = plan(job);
       // The empty patch fails the transaction if the service was removed. Otherwise nothing would ever delete the new
       // rows.
-      const guard = { op: 'patch', table: 'services', id: service.id, fields: {} } as const;
+      const guard = { op: 'patch', table: 'services', id: job.service.id, fields: {} } as const;
       try {
         if (changes.length > 0) await this.store.propose([guard, ...changes]);
         return answer();

@@ -19,6 +19,7 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
   const names = { service: spec.Name, serviceId: id, stack: spec.Labels?.[stackLabel] };
   if (job === undefined) return error === undefined ? undefined : { ...names, running: 0, error };
   const pause = cronPauses.rows(view).get(id);
+  const nextMs = pause ? Infinity : nextRunAtMs(view, service, job);
   const last = lastRunOf(view, id);
   const runs = runsOf(view, id);
   const success = runs.findLast(({ state }) => state === 'succeeded');
@@ -28,10 +29,7 @@ export function presentJob(view: ClusterView, service: Readonly<Service>): CronJ
     timezone: job.schedule.zone.name,
     overlap: job.overlap,
     pausedAt: pause && formatInstant(pause.createdAtMs),
-    nextAt:
-      pause || nextRunAtMs(view, service, job) === Infinity
-        ? undefined
-        : formatInstant(nextRunAtMs(view, service, job)),
+    nextAt: nextMs === Infinity ? undefined : formatInstant(nextMs),
     running: runs.filter(({ state }) => state === 'running').length,
     lastRun: last && presentRun(last),
     lastSuccessAt: success && formatInstant(success.updatedAtMs),

@@ -4,7 +4,6 @@
  */
 import {
   invalidArgument,
-  isTerminal,
   isWanted,
   satisfiesConstraints,
   wantedReplicas,
@@ -21,7 +20,14 @@ import {
   type TaskId,
 } from '#libs/model';
 import { findPortConflict } from '#libs/network';
-import { DataPlanner, planVolumeHomes, TemplateComparison } from '#libs/orchestrator';
+import {
+  DataPlanner,
+  isLive,
+  planVolumeHomes,
+  revisionOf,
+  runs,
+  TemplateComparison,
+} from '#libs/orchestrator';
 import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
 import { applyRules } from '../../objects/services/admission/admit.js';
@@ -91,7 +97,7 @@ export function checkFit(
   return { fits: results.every(({ fits }) => fits), services: results };
 }
 
-function place(view: ClusterView, nowMs: number): ReturnType<typeof schedule> {
+export function place(view: ClusterView, nowMs: number): ReturnType<typeof schedule> {
   const { dataOf, onPlaced } = new DataPlanner(view);
   return schedule(view, { nowMs, dataOf, onPlaced });
 }
@@ -99,9 +105,7 @@ function place(view: ClusterView, nowMs: number): ReturnType<typeof schedule> {
 /** The only task of a start-first service, if the service's spec replaces it. */
 function overlappingTask(view: ClusterView, service: Readonly<Service>): Readonly<Task> | undefined {
   if (service.spec.UpdateConfig?.Order !== 'start-first' || countOf(view, service) !== 1) return undefined;
-  const task = view
-    .tasksOfService(service.id)
-    .find((each) => isWanted(each) && each.status.state === 'running');
+  const task = view.tasksOfService(service.id).find(runs);
   return task && !new TemplateComparison(view).runs(task, service.revisionId) ? task : undefined;
 }
 
@@ -136,21 +140,15 @@ function replacement(view: ClusterView, sent: ServiceSpec, newId: IdSource): Cha
     Target: view.networkByName(network.Target ?? '')?.id ?? network.Target,
   }));
   const spec = { ...sent, TaskTemplate: { ...sent.TaskTemplate, ...(Networks && { Networks }) } };
-  const revision = {
-    id: revisionId,
-    serviceId: id,
-    serviceName: spec.Name,
-    serviceLabels: spec.Labels ?? {},
-  };
   return [
-    { op: 'put', table: 'revisions', object: { ...revision, taskTemplate: spec.TaskTemplate } },
+    revisionOf(revisionId, id, spec),
     before === undefined
       ? { op: 'put', table: 'services', object: { id, spec, revisionId } }
       : { op: 'patch', table: 'services', id, fields: { spec, revisionId, endpoint: undefined } },
   ];
 }
 
-function isGlobal({ spec }: Readonly<Service>): boolean {
+export function isGlobal({ spec }: Readonly<Service>): boolean {
   return (spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined;
 }
 
@@ -188,8 +186,7 @@ function taskChanges({ view, nowMs, newId }: FitInput, service: Readonly<Service
   const open = new Map(seatsOf(view, service).map((seat) => [keyOf(seat), seat]));
   const changes: Change[] = [];
   for (const task of view.tasksOfService(service.id)) {
-    const stays =
-      isWanted(task) && !isTerminal(task.status.state) && templates.runs(task, service.revisionId);
+    const stays = isLive(task) && templates.runs(task, service.revisionId);
     if (!stays || !open.delete(keyOf(task))) changes.push({ op: 'delete', table: 'tasks', id: task.id });
   }
   for (const seat of open.values()) {
@@ -228,7 +225,7 @@ function presentFit(
     wanted: tasks.length,
     placed: placed.length,
     nodes: nodes.sort((a, b) => a.node.localeCompare(b.node, 'en', { numeric: true })),
-    ...(reason === undefined ? {} : { reason }),
+    ...(reason !== undefined && { reason }),
     details: refused === undefined ? [] : explainRefusals(view, refused.task).details,
   };
 }

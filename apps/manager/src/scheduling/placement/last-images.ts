@@ -1,6 +1,6 @@
 /** Finds the images that services would lose with a node, because no registry and no other node has them. */
-import { EnxameError, isJob, isWanted, type ClusterView, type Node, type Service } from '#libs/model';
-import { isScheduled } from '#libs/orchestrator';
+import { EnxameError, isJob, type ClusterView, type Node, type Service } from '#libs/model';
+import { isScheduled, runs } from '#libs/orchestrator';
 import { Field } from '../../api/routing/index.js';
 import { findImageCopies, type ImageSearch } from '../../api/engine/image-copies.js';
 import { startsItself } from './node-plan.js';
@@ -35,9 +35,7 @@ export async function lastImagesOn(search: ImageSearch, node: Readonly<Node>): P
 /** True if a drain replaces a task of the service, whose successor then fetches the images. */
 function takesImagesAlong(view: ClusterView, service: Readonly<Service>, node: Readonly<Node>): boolean {
   if (isJob(service.spec) || isScheduled(view, service) || service.spec.Mode?.Global) return false;
-  return view
-    .tasksOfService(service.id)
-    .some((task) => task.nodeId === node.id && isWanted(task) && task.status.state === 'running');
+  return view.tasksOfService(service.id).some((task) => task.nodeId === node.id && runs(task));
 }
 
 function imagesOf(view: ClusterView, { revisionId }: Readonly<Service>): string[] {

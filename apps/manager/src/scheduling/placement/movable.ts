@@ -1,6 +1,6 @@
 /** Selects the services whose tasks rebalancing may move. Pure. */
-import { isJob, isTerminal, isWanted, type ClusterView, type Service, type Task } from '#libs/model';
-import { isScheduled, isWriter, localVolumesOf } from '#libs/orchestrator';
+import { isJob, type ClusterView, type Service, type Task } from '#libs/model';
+import { isScheduled, isWriter, liveTasksOf, localVolumesOf } from '#libs/orchestrator';
 import type { Movable } from '#libs/scheduler';
 
 export interface Selection {
@@ -14,9 +14,7 @@ export function selectServices(view: ClusterView): Selection {
   for (const service of view.services.all()) {
     const { spec } = service;
     if (spec.Mode?.Global !== undefined || isJob(spec) || isScheduled(view, service)) continue;
-    const tasks = view
-      .tasksOfService(service.id)
-      .filter((task) => isWanted(task) && !isTerminal(task.status.state));
+    const tasks = liveTasksOf(view, service);
     if (tasks.length === 0) continue;
     const reason = whyFixed(view, service, tasks);
     if (reason === undefined) selection.movable.push({ service, tasks });

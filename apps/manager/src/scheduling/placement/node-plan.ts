@@ -5,14 +5,11 @@
 import {
   isExclusive,
   isJob,
-  isTerminal,
-  isWanted,
   satisfiesConstraints,
   settingsOf,
   type Change,
   type ClusterView,
   type Draft,
-  type IdSource,
   type Node,
   type NodeId,
   type NodeSpec,
@@ -25,7 +22,7 @@ import {
   carriesAnonymousVolumes,
   completeStandbysOf,
   dataMountsOf,
-  DataPlanner,
+  isLive,
   isPerNode,
   isScheduled,
   isWriter,
@@ -33,19 +30,14 @@ import {
   needsSeveralNodes,
   resolveNode,
   rolloutRules,
+  runs,
   TemplateComparison,
   worstFaultOf,
 } from '#libs/orchestrator';
-import { schedule } from '#libs/scheduler';
 import { previewChanges } from '#libs/store';
 import type { ActionPlanDto } from '../../api/action-plan.dto.js';
 import { finishesOnItsNode, jobsAwaitedBy } from '../../releases/deployments/deployment-table.js';
-
-interface Input {
-  view: ClusterView;
-  nowMs: number;
-  newId: IdSource;
-}
+import { isGlobal, place, type FitInput } from './check-fit.js';
 
 /** A task that leaves the node. A global service's task has neither a target nor a reason to wait. */
 interface Departure {
@@ -70,7 +62,7 @@ interface Warning {
 }
 
 export function planNodeChange(
-  input: Input,
+  input: FitInput,
   node: Readonly<Node>,
   spec: NodeSpec,
   sources: readonly PlanSource[] = [],
@@ -148,11 +140,6 @@ export function planNodeChange(
 export const startsItself = (view: ClusterView, service: Readonly<Service>): boolean =>
   isScheduled(view, service) || settingsOf(service.spec).scale.range !== undefined;
 
-const isGlobal = ({ spec }: Readonly<Service>): boolean =>
-  (spec.Mode?.Global ?? spec.Mode?.GlobalJob) !== undefined;
-
-const isLive = (task: Readonly<Task>): boolean => isWanted(task) && !isTerminal(task.status.state);
-
 const meetsConstraints = (node: Readonly<Node>, { spec }: Readonly<Service>): boolean =>
   satisfiesConstraints(node, spec.TaskTemplate.Placement?.Constraints);
 
@@ -160,7 +147,7 @@ const admits = (node: Readonly<Node>, service: Readonly<Service>): boolean =>
   node.spec.Availability === 'active' && meetsConstraints(node, service);
 
 /** `node` has its new spec. */
-function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Departure[] {
+function departuresOf({ view, nowMs, newId }: FitInput, node: Readonly<Node>): Departure[] {
   const isDrained = node.spec.Availability === 'drain';
   const templates = new TemplateComparison(view);
   const changes: Change[] = [{ op: 'patch', table: 'nodes', id: node.id, fields: { spec: node.spec } }];
@@ -200,8 +187,7 @@ function departuresOf({ view, nowMs, newId }: Input, node: Readonly<Node>): Depa
     bySuccessor.set(successor.id, departure);
   }
   const after = previewChanges(view, changes, { index: view.index + 1, atMs: nowMs }).state;
-  const { dataOf, onPlaced } = new DataPlanner(after);
-  const { placements, unplaced } = schedule(after, { nowMs, dataOf, onPlaced });
+  const { placements, unplaced } = place(after, nowMs);
   const nameOf = (id: NodeId): string => after.nodes.get(id)!.description.hostname;
   for (const { task, nodeId } of placements)
     Object.assign(bySuccessor.get(task.id) ?? {}, { to: nameOf(nodeId) });
@@ -226,9 +212,7 @@ function outageOf(
     return `job ${name} is stopped half way, and ${again}`;
   }
   const leaving = new Set(departures.map(({ task }) => task.id));
-  const isServed = view
-    .tasksOfService(service.id)
-    .some((task) => isWanted(task) && task.status.state === 'running' && !leaving.has(task.id));
+  const isServed = view.tasksOfService(service.id).some((task) => runs(task) && !leaving.has(task.id));
   if (!isServed && stuck.length === departures.length)
     return { kind: 'outage', text: `service ${name} goes down and stays down: ${reason}` };
   if (stuck.length > 0 && !isGlobal(service))

@@ -2,7 +2,7 @@
  * Finds the sites that a change would open. It compares routes and not labels, because Enxame's and Traefik's labels can
  * describe the same site. Pure.
  */
-import { siteThatLosesGuard, type Middleware, type Route } from '#libs/gateway';
+import { isOwnRoute, siteThatLosesGuard, type Middleware, type Route } from '#libs/gateway';
 import {
   invalidArgument,
   serviceLabels,
@@ -32,7 +32,7 @@ export function openedSiteErrors(
     ({ SecretName = '' }) => !view.secretByName(SecretName)?.spec.Data,
   );
   const unlessAwaited = ({ isClosed, ...route }: Route): Route =>
-    isClosed && !lacksSecret && route.name.endsWith('@swarm') ? { ...route, isClosed } : route;
+    isClosed && !lacksSecret && !isOwnRoute(route) ? { ...route, isClosed } : route;
   return protections.flatMap(({ label, title, kinds }) => {
     const isGuarded = ({ middlewares }: Route): boolean =>
       middlewares.some(({ kind }) => (kinds as string[]).includes(kind));

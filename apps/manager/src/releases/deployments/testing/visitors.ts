@@ -7,9 +7,8 @@ import {
   type RevisionTraffic,
   type Task,
 } from '#libs/model';
-import { countRequests } from '#libs/orchestrator';
+import { countRequests, runs } from '#libs/orchestrator';
 import { ReleaseCounter } from '../../rollouts/release-counter.js';
-import { runs } from '../replicas.js';
 
 export type Answer = 'ok' | 'error' | 'abandoned' | 'not-found' | 'avoided';
 
