@@ -123,8 +123,7 @@ function finishPlan(board: ServiceBoard, departures: () => readonly Departure[])
   return { changes, wakeAtMs: board.wakeAtMs };
 }
 
-// A user's update may refer to a revision just as the reaper deletes it as unused. The spec has everything needed to
-// recreate it.
+// Recreates a missing revision from the spec. A user's update may refer to one just as the reaper deletes it as unused.
 function restoredRevision(view: ClusterView, { id, revisionId, spec }: Readonly<Service>): Plan['changes'] {
   if (view.revisions.get(revisionId) !== undefined) return [];
   return [revisionOf(revisionId, id, spec)];

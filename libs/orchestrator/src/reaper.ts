@@ -41,7 +41,7 @@ export function planReaping(board: ServiceBoard): void {
   }
 }
 
-/** Only a task shows which image the previous version's tag meant. A rollback needs it, however often the update crashes. */
+/** Finds a task to keep however often the update crashes. Only it shows a rollback which image the previous tag meant. */
 function witnessOfEarlierImage(board: ServiceBoard, { tasks }: Slot): Readonly<Task> | undefined {
   const { revisionId, previousRevisionId } = board.service;
   if (board.isJob || revisionId === previousRevisionId) return undefined;
@@ -69,13 +69,13 @@ function historyLimit(board: ServiceBoard): number {
   return maxAttempts > 0 ? Math.max(limit, maxAttempts + 1) : limit;
 }
 
-/** Verdicts are read from ended tasks, so a low limit must not hide a crash from a rollout or a deployment. */
+/** Raises a low history limit during a rollout or deployment, whose verdict is read from the tasks that have ended. */
 function withRoomForEvidence(board: ServiceBoard, slot: Slot, limit: number): number {
   const { input, service } = board;
   if (limit >= taskHistoryRetentionDefault || board.run !== undefined) return limit;
   if (slot.tasks.length <= limit || !slot.tasks.some((task) => isPast(input.view, task))) return limit;
   if (input.isBeingDeployed?.(input.view, service)) {
-    // The end of a deployment changes nothing in the service, so nothing else would have it planned again.
+    // Plan the service in every pass, because the end of a deployment does not change the service.
     board.waitsForOtherService = true;
     return taskHistoryRetentionDefault;
   }

@@ -41,7 +41,7 @@ export function planReplicas(board: ServiceBoard): void {
 
 /** Slots with an update's first tasks stay beside the others until their trial is over. */
 function slotsToKeep(board: ServiceBoard, occupied: readonly Slot[], replicas: number): Slot[] {
-  // Replicas with a volume each are not interchangeable.
+  // Keep the lowest slots if each replica has its own volume, because such replicas are not interchangeable.
   if (board.template.ContainerSpec?.Mounts?.some(({ Source }) => Source?.includes('.Task.Slot')))
     return occupied.slice(0, replicas);
   const tried = new Set(replicas === 0 ? [] : firstNewSlots(board, occupied).map(({ key }) => key));
@@ -50,7 +50,7 @@ function slotsToKeep(board: ServiceBoard, occupied: readonly Slot[], replicas: n
   return [...onTrial, ...inOrderOfWorth(board, others.length === 0 ? occupied : others).slice(0, replicas)];
 }
 
-/** Without the new task that is starting or being judged, the update would stop the last old one to begin again. */
+/** The slots whose new task is starting or on trial. Without them, the update would stop the last old task to begin again. */
 function firstNewSlots(board: ServiceBoard, occupied: readonly Slot[]): Slot[] {
   const onTrial = slotsOnTrial(board);
   if (onTrial.length > 0 || !isRolloutActive(board.service)) return onTrial;

@@ -21,10 +21,10 @@ export function restartVerdict(
   const template = board.templateOf(ended.revisionId) ?? board.template;
   const rules = restartRules(template);
   if (rules.condition === 'none') return { kind: 'leave' };
-  // With Docker's default policy, a scheduled run that fails would be retried for ever.
+  // Do not retry a scheduled run under Docker's default policy, which would retry it forever.
   if (board.run !== undefined && rules.condition === 'any' && rules.maxAttempts === 0)
     return { kind: 'leave' };
-  // A job that always restarted would never finish.
+  // Restart a job only on failure, or it would never finish.
   const onFailureOnly = restartConditionOf(board.service.spec, template) === 'on-failure' || board.isJob;
   if (onFailureOnly && ended.status.state === 'complete') return { kind: 'leave' };
   // Attempts of another version do not count: the user has changed something that may have been the cause.
@@ -41,7 +41,7 @@ export function restartVerdict(
     ).length;
   const attempts = rules.windowMs === 0 ? restarts.length : countWithin(rules.windowMs);
   if (rules.maxAttempts > 0 && attempts >= rules.maxAttempts) return { kind: 'leave' };
-  // With no delay, a program that exits at once would keep the whole cluster's log busy.
+  // Enforce a minimum delay, or a program that exits at once would keep the whole cluster's log busy.
   const hot = countWithin(brakeWindowMs) >= brakeRestarts;
   return { kind: 'restart', delayMs: hot ? Math.max(rules.delayMs, brakeDelayMs) : rules.delayMs };
 }

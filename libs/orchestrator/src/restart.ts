@@ -116,7 +116,7 @@ function replace(
   revisionId = board.targetRevision(slot),
 ): Readonly<Task> | undefined {
   const { nowMs } = board.input;
-  // A job may have done half of its work, so its policy still decides.
+  // A job that lost its lease follows its restart policy, because it may have done half of its work.
   const lost = !hasEnded(last) || (hasLostLease(last) && !board.isJob);
   const isInterruptedRollout = isRolloutActive(board.service) && !endedByItself(last);
   let delayMs = 0;

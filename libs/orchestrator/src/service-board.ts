@@ -241,7 +241,7 @@ export class ServiceBoard {
     return node?.status.state === 'ready' && !this.allowsNode(node);
   }
 
-  /** Another service's label may be what keeps the task. */
+  /** Has the service planned in every pass, because another service's label may be what keeps the task. */
   #staysForHandover(task: Readonly<Task>): boolean {
     const stays = awaitsHandover(this.input.view, task);
     this.waitsForOtherService ||= stays;

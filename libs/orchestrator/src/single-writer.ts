@@ -209,7 +209,7 @@ export function mayWriteUntilMs(input: PlanningInput, task: Readonly<Task>): num
   return untilMs > nowMs ? untilMs : undefined;
 }
 
-/** A failover follows the end of a lease, or the user's word that the node is off. */
+/** True if the task's volumes have failed over. It no longer writes: its lease ended, or a user said that the node is off. */
 function hasFailedOver(view: ClusterView, task: Readonly<Task>): boolean {
   return [...promotions.rows(view).all()].some(
     ({ loss, from, volumes, version, doneVersion = version }) =>

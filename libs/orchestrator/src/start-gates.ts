@@ -23,7 +23,8 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
       const isOpen = gateIsOpen(board, slot, task);
       if (dependencies.holds(slot, task) || !isOpen) continue;
       if (board.input.view.revisions.get(task.revisionId) === undefined) continue;
-      // The job that the hold is for may still be stopping when the hold ends, so the search must come after that.
+      // Check the hold before the predecessors, because the job that it is for may still be stopping when the hold
+      // ends.
       if (holdOn(board.input.view, task) !== undefined) continue;
       const writer = findPredecessor(board, slot, task, departures);
       if (writer !== undefined) waitFor(board, task, writer);
@@ -36,7 +37,7 @@ export function planStartGates(board: ServiceBoard, departures: () => readonly D
 export function isPastRestartDelay(board: ServiceBoard, task: Readonly<Task>): boolean {
   const { startGate, createdAtMs } = task;
   if (startGate?.notBeforeMs === undefined) return true;
-  // A rollout that keeps this task, as when it only names the image's digest, would wait for the whole restart delay.
+  // Skip the delay if a rollout keeps this task, as when it only names the image's digest, or it would wait that long.
   if (
     task.revisionId !== board.service.revisionId &&
     board.isCurrent(task) &&

@@ -1,4 +1,4 @@
-/** Replicas on different nodes each write to a directory of their own. On one node they would share it. */
+/** Keeps replicas with an exclusive volume on different nodes, because on one node they would share its directory. */
 import {
   isExclusive,
   isExclusiveMount,
@@ -10,7 +10,7 @@ import {
   type Task,
 } from '#libs/model';
 
-/** A template gives each replica another name, and a socket holds no data. */
+/** Excludes templates, which give each replica another name, and sockets, which hold no data. */
 const isSharedOnNode = ({ Type, Source, ReadOnly }: Mount): boolean =>
   (Type === 'volume' || Type === 'bind') && !ReadOnly && Boolean(Source) && !/\{\{|\.sock$/.test(Source!);
 

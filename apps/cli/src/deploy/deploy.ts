@@ -42,7 +42,7 @@ import { withDepartures, withImageVolumes } from './unmounted-data.js';
 import { convertWithSecrets } from './secret-commands.js';
 import { PreviewDeployment } from './preview.js';
 
-/** A step of a build may print nothing for a long time. */
+/** Generous, because a step of a build may print nothing for a long time. */
 const buildSilenceMsMax = 3_600_000;
 
 /** Read once, because the files may be edited while the command waits for its turn. */
@@ -188,7 +188,7 @@ async function planAndDeploy(options: DeployOptions, sources: Sources, terminal:
   await preview?.printLinks();
 }
 
-/** Commands that wait are not served in order, so an earlier one must not replace the release of a later one. */
+/** Waits for other deployments. Waiting commands are not served in order, so this throws if a later commit went first. */
 async function takeTurn(sources: Sources, { timeout }: DeployOptions, terminal: Terminal): Promise<number> {
   const { api, stack, directory, commit } = sources;
   const see = (number: number): number => (sources.firstSeen ??= number);
@@ -205,7 +205,7 @@ async function takeTurn(sources: Sources, { timeout }: DeployOptions, terminal: 
   );
   if (later === undefined || !lacksCommit(directory, commit, later.commit)) return basedOn;
   const lack = `deployment ${later.number} has deployed commit ${later.commit!.slice(0, 8)}, which this one does not contain`;
-  // The command began after that deployment, so it may be meant to take it back.
+  // Only warn if the command began after that deployment, because it may be meant to take it back.
   if (later.number === see(basedOn)) terminal.warn(lack);
   else throw new UserError(`${lack}. Nothing was changed. To deploy anyway, run the command again`);
   return basedOn;
@@ -239,7 +239,7 @@ async function build(attempt: Attempt, plan: Plan, planned: ClusterState): Promi
   if (builds.length > 0) await requireUnchanged();
 }
 
-/** The plan could not know the `VOLUME` directories of the images that have been built since. */
+/** Asks again if a newly built image drops a `VOLUME`, which the plan could not know. */
 async function confirmLostVolumes(
   { api, options, terminal }: Attempt,
   { data, final, cluster }: { data: readonly DataPlan[]; final: Plan; cluster: ClusterState },

@@ -53,7 +53,7 @@ export class PreviewDeployment {
     return read(previewStackOf(project, name), variablesFor(domain));
   }
 
-  /** The cluster admits a preview's services only once it exists, so even a dry run creates it for a moment. */
+  /** Creates the preview if necessary, even for a dry run, because the cluster admits its services only once it exists. */
   async reserve(stack: Stack, isPlanOnly: boolean): Promise<Stack> {
     this.#request.body.volumes = volumesToCopy(stack);
     this.#request.body.hasScrub = stack.services.some(({ spec }) => settingsOf(spec).preview.isScrub);

@@ -79,7 +79,7 @@ function fromHelper(helper: string, server: string): RegistryAuth | undefined {
     return username === '<token>' ? { identitytoken: secret } : { username, password: secret };
   } catch (error) {
     if ((error as { stdout?: string }).stdout?.includes('credentials not found')) return undefined;
-    // A parser's message could quote the password.
+    // Hide a parser's message, because it could quote the password.
     const reason =
       error instanceof SyntaxError ? "the credential helper's output is not JSON" : describeError(error);
     throw new UserError(`cannot get the credentials for ${server} from ${program}: ${reason}`);

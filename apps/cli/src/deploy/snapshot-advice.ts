@@ -13,7 +13,7 @@ const isWrittenBy = ({ spec }: ServicePlan, volume: string): boolean =>
     ({ Source, ReadOnly }) => !ReadOnly && Source === volume,
   );
 
-/** The cluster knows only the volumes that a service has used, so its snapshot would miss the files of any other. */
+/** Refuses a snapshot that would miss files: the cluster knows only the volumes that a service has used. */
 export function snapshotRefusal(
   { services, data }: Pick<Plan, 'services' | 'data'>,
   asked: boolean | undefined,

@@ -81,7 +81,10 @@ export class StackClient {
     return payloads;
   }
 
-  /** Only the cluster knows which services it has stopped, and whether it reads swarm-cronjob's labels. */
+  /**
+   * Reads which services are stopped or scheduled. Only the cluster knows that, and whether it reads swarm-cronjob's
+   * labels.
+   */
   async #readSummaries(): Promise<Map<string, Summary>> {
     const summaries = new Map<string, Summary>();
     let after: string | undefined;

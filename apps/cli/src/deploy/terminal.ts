@@ -34,7 +34,7 @@ export class Terminal {
   #above(write: () => void): void {
     if (this.#live.length > 0) this.#output.write(`\u001b[${this.#live.length}A\u001b[J`);
     write();
-    // A wrapped line would break the count of lines to erase.
+    // Cut the lines to the terminal's width, because a wrapped line would break the count of lines to erase.
     this.#output.write(textOf(this.#live, this.#output.columns - 1));
   }
 }

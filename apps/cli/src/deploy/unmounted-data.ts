@@ -7,13 +7,13 @@ import { requestsAtOnce } from './stack-client.js';
 
 type Fit = Operations['checkPlacement']['response'];
 
-/** A pinned volume holds its service on its node, but an anonymous volume or a host path may not. */
+/** Marks the anonymous volumes and host paths whose service leaves their node. A pinned volume prevents that. */
 export function withDepartures(
   data: readonly DataPlan[],
   fit: Fit | undefined,
   services: readonly Pick<ServicePlan, 'spec'>[],
 ): DataPlan[] {
-  // The check omits a paused node, on which a global service keeps its task.
+  // Skip global services, because the check omits a paused node, on which they keep their task.
   const replicated = (fit?.services ?? []).filter(
     ({ name }) => !services.some(({ spec }) => spec.Name === name && spec.Mode?.Global),
   );

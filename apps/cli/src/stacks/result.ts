@@ -71,7 +71,7 @@ export async function printFailure(
 ): Promise<void> {
   const { stack, kind, state, notes, undoneBy, causedBy } = deployment;
   const isUndo = kind === 'undo';
-  // An undo reads no Compose file, so advice on that file would not help it.
+  // Keep the cluster's wording for an undo, which reads no Compose file.
   const worded = isUndo ? String : inComposeTerms;
   const steps = deployment.steps.filter(({ kind }) => kind !== 'volume');
   const failedData = deployment.steps.find(({ kind, state }) => kind === 'volume' && state === 'failed');
@@ -111,7 +111,7 @@ export async function printFailure(
     ...group('Deployed', ['done'], ['create', 'update', 'recreate']),
     ...notes,
   );
-  // Any command would race with a deployment or an automatic undo that is still running.
+  // Suggest no command while a deployment or an automatic undo is running, because it would race with that.
   if (state === 'running' || undoneBy !== undefined) return;
   const { items } = await retryDuringOutage(() => api.call('listDeployments', { params: { stack } }));
   const advice = (isUndo ? wayOutOfUndo : undoAdvice)(deployment, items) ?? fix;

@@ -60,7 +60,7 @@ export async function showStatus(stack: string, { json, watch }: Output & { watc
     console.log(`\nIt has no outcome yet. To wait for one, run: enxame stack status --watch ${stack}`);
 }
 
-/** An automatic undo may have succeeded, so its own lines do not explain the exit code. */
+/** Names the failure behind an automatic undo. The undo may have succeeded, so its own lines do not explain the exit code. */
 async function causeLines(api: ApiClient, { stack, causedBy }: Deployment): Promise<string[]> {
   if (causedBy === undefined) return [];
   const reason = (await unless(404, readDeployment(api, stack, causedBy)))?.reason;

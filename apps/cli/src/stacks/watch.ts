@@ -21,7 +21,7 @@ export interface WatchOptions {
   beforeSuccess?(): Promise<void>;
 }
 
-/** An older proof says nothing about the present. */
+/** A deployment that ended longer ago than this is reported in the past tense. */
 const freshMs = 15_000;
 
 const howToGoOn = ({ stack }: Deployment): string =>
@@ -94,7 +94,7 @@ export async function watchToEnd(
     );
   if (ended.state === 'waiting' && ended.reason !== undefined)
     throw new UserError(`${stack} waits for a promotion, but ${ended.reason}`);
-  // A deployment that has ended during the watch has only just been judged.
+  // Report trouble only if the deployment had ended before the watch. Otherwise it has only just been judged.
   if (ended.trouble && started.state !== 'running' && !ended.notUp)
     throw new UserError(`deployment ${ended.number} of ${stack} succeeded, but now ${ended.trouble}`);
   await options.beforeSuccess?.();
@@ -103,7 +103,7 @@ export async function watchToEnd(
   await printSuccess(api, { ...ended, notes }, nameOf, terminal, isPast);
 }
 
-/** A token may expire meanwhile, which does not stop what it has started. */
+/** Like `nextVersion`, but says that the deployment goes on if the token has expired meanwhile. */
 export function watchNext(api: ApiClient, current: Deployment, untilMs: number): Promise<Deployment> {
   return nextVersion(api, current, untilMs).catch((error: unknown) => {
     if (!(error instanceof ApiError) || ![401, 403].includes(error.status)) throw error;

@@ -1,4 +1,4 @@
-/** A service's devices. A number of GPUs is reserved for each task, and all other requests share what the node has. */
+/** Converts a service's devices. A count of GPUs is reserved for each task, and other requests share what the node has. */
 import { parseDeviceName, type DeviceRequest, type GenericResource } from '#libs/model';
 import { compact, type Field } from './field.js';
 

@@ -37,7 +37,7 @@ export function withHooks(
   return [...jobs, { ...owner, after }];
 }
 
-/** A migration that misses the service's data still completes, so nothing else would tell. */
+/** Warns of data that the hook does not see. A migration that misses it still completes, so nothing else would tell. */
 function unseenDataOf(owner: ServiceSpec): string[] {
   const data = mountedDataOf(owner);
   const template = data.find(({ name }) => /\{\{.*\.(Task|Service|Node)\b/.test(name));

@@ -115,7 +115,7 @@ const withLabels = (spec: ServiceSpec, added: Record<string, string>): ServiceSp
   Labels: { ...spec.Labels, ...added },
 });
 
-/** A build under the file's own image name would replace production's image. */
+/** Gives built images the preview's own names, because a build under the file's name would replace production's image. */
 function withOwnImages({ name, services }: Stack): StackService[] {
   const images = new Map<string, string>();
   const builds = new Map<Build, Build>();

@@ -191,7 +191,7 @@ export class ProjectBinds {
       );
   }
 
-  /** Without a volume, each release would begin again with the project's files. */
+  /** Fails if the program writes to the bind. Without a volume, each release would begin again with the project's files. */
   #refuseLostWrites(bind: ProjectBind): void {
     const { field, service, usage, isFile, isReadOnly, exists } = bind;
     if (isReadOnly || !exists) return;

@@ -252,7 +252,7 @@ export class Resources {
     if (source.key === 'content') return Buffer.from(source.text() ?? '');
     const variable = source.required();
     const value = this.project.environment.get(variable) ?? source.fail(`variable ${variable} is not set`);
-    // CI systems expand a secret that does not exist to an empty string.
+    // Warn of an empty value, because CI systems expand a secret that does not exist to an empty string.
     if (value === '') source.warn(`variable ${variable} is empty, so the ${kind} will be empty too`);
     return Buffer.from(value);
   }

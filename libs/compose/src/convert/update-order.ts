@@ -22,7 +22,7 @@ export function hasRoute({ Labels: labels = {} }: ServiceSpec): boolean {
   );
 }
 
-/** Nothing declares a port's protocol. A database or a broker must not start beside its predecessor. */
+/** Guesses from the number, because nothing declares a port's protocol. A database or broker must not start first. */
 function isUsualWebPort({ Protocol, TargetPort = 0, PublishedPort = 0 }: PortConfig): boolean {
   const isUsual =
     [80, 3000, 3001, 4000, 5000, 8888, 9000].includes(TargetPort) ||

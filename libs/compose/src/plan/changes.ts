@@ -125,7 +125,7 @@ function handoverDowntime(taker: SpecChange, giver: SpecChange, all: readonly Sp
   return [`takes ${isPort ? 'a port' : 'data'} from ${before.Name}, with downtime ${end}`];
 }
 
-/** A route's old owner usually changes last. It cannot if the new owner waits for it. */
+/** Warns of a gap in a route. Its old owner usually changes last, but cannot if the new owner waits for it. */
 function routeGap(taker: SpecChange, giver: SpecChange, all: readonly SpecChange[]): string[] {
   if (!takesRequestsFrom(taker, giver)) return [];
   // A wider route has had no requests for a site that a third service served.

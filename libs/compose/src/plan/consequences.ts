@@ -126,7 +126,7 @@ function hostPortsOf({ EndpointSpec }: ServiceSpec, isHost = true): string[] {
   );
 }
 
-/** Clients reach a port in host mode at its task's node, so they lose it if the task runs elsewhere. */
+/** Warns if a port in host mode may move, because clients reach it only at its task's node. */
 export function hostPortLines(before: ServiceSpec, after: ServiceSpec, replacesTasks: boolean): string[] {
   const among = (earlier: string[]) => hostPortsOf(after).filter((port) => earlier.includes(port));
   const [narrowed, kept] = [among(hostPortsOf(before, false)), among(hostPortsOf(before))];
@@ -169,7 +169,7 @@ function lostNames({ before, after, differences }: ServiceChange): string[] {
   ];
 }
 
-/** The replicas that such a change adds cannot serve meanwhile, because they wait for the old task to exit. */
+/** True if the change ends exclusive writing. Added replicas then wait for the old task, and cannot serve meanwhile. */
 const leavesSoleWriter = ({ goesBack = false, before, after }: ServiceChange): boolean =>
   (goesBack || !serviceLabels.volumes.isExclusive.isSetOn(after)) &&
   endsExclusive(before, after) &&

@@ -4,7 +4,7 @@ import { contestedDataOf, isExclusiveData, replicasMaxOf, sharableDataOf } from 
 import { writes } from './data.js';
 import type { SpecChange } from './sites.js';
 
-/** A job works beside its database on purpose, unless one of them declares its volumes exclusive. */
+/** A volume that both write to, and one declares exclusive. Otherwise a job works beside its database on purpose. */
 export function exclusiveVolumeOf(owner: ServiceSpec, job: ServiceSpec): string | undefined {
   if (!isJob(job) || isJob(owner)) return undefined;
   return contestedDataOf(owner, job).find((name) => writes(owner, name) && writes(job, name));
@@ -36,7 +36,7 @@ export function jobWriterLines(job: ServiceSpec, all: readonly SpecChange[], wai
   });
 }
 
-/** The cluster starts no job or scheduled run beside another one on a named volume. */
+/** True for a job or scheduled service on a named volume. The cluster never starts two such runs side by side. */
 const takeTurns = (other: ServiceSpec, volume: string): boolean =>
   (isJob(other) || serviceLabels.cron.schedule.isSetOn(other)) &&
   sharableDataOf(other).some(({ kind, name }) => kind === 'volume' && name === volume);

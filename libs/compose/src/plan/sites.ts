@@ -70,7 +70,7 @@ export function takesSite(taker: SpecChange, giver: SpecChange): boolean {
   );
 }
 
-/** A service that only moves its route must not be left without one meanwhile. */
+/** True if `site` stands in for `old`. It is not withheld, or a service that only moves its route would have none. */
 function replaces(site: string, old: string): boolean {
   const [[host, path], [oldHost, oldPath]] = [hostOf(site).split(/\/(.*)/), hostOf(old).split(/\/(.*)/)];
   return covers(site, old) || host === oldHost || path === oldPath;

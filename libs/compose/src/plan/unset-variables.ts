@@ -1,4 +1,4 @@
-/** A pipeline lacks the variables of the user's machine. One that is missing there must not blank a value in use. */
+/** Refuses to blank a value in use because a variable is not set, as in a pipeline that lacks the user's variables. */
 import { ComposeError, type Position } from '../contract.js';
 import type { StackPayload } from '../convert/stack.js';
 import type { LivePayload } from './cluster.js';

@@ -21,10 +21,7 @@ import { dependenciesOf, findDependency, jobsBefore } from './label.js';
 
 /** A node that has just reconnected may have rebooted. It reports the tasks that did not survive within this time. */
 export const reconnectSettleMs = 5_000;
-/**
- * The state `starting` does not wake the leader's loops, so a service that waits for another service's task to start
- * must poll.
- */
+/** How often to poll for a dependency's start. The state `starting` does not wake the leader's loops. */
 const startingPollMs = 250;
 const waitPrefix = 'waiting for service ';
 
@@ -88,8 +85,8 @@ export class DependencyGate {
     const hasProof = isOld || isProven(service);
     for (const { name, condition } of dependenciesOf(spec)) {
       const other = findDependency(input.view, spec, name);
-      // A proven version has had the run that it needed. A later run, which may fail, must not keep it down. Nor must a
-      // dependency that was renamed or pruned, or one that was stopped while it ran on.
+      // Skip for a proven version, which has had the run that it needed. It must not stay down because a later run
+      // fails, or because a dependency was renamed, pruned, or stopped while it ran on.
       const mayNeverRun =
         other === undefined ||
         isJob(other.spec) ||
@@ -122,7 +119,7 @@ export class DependencyGate {
   #whyUnmet(service: Readonly<Service>, condition: StartCondition): string | undefined {
     const { input } = this.#board;
     if (condition === 'completed') return whyIncomplete(new ServiceBoard(input, service));
-    // A request starts a service that was scaled to zero, so it is as available as a running one.
+    // Treat a service that was scaled to zero as available, because a request starts it.
     if (wantedReplicas(service) === 0) return canScaleToZero(service.spec) ? undefined : 'it has 0 replicas';
     const live = input.view.tasksOfService(service.id).filter(isLive);
     const states = condition === 'started' ? ['starting', 'running'] : ['running'];

@@ -115,7 +115,7 @@ export function missedDeadline(
   limitMs: number,
   awaited: Readonly<Task> | undefined,
 ): string | undefined {
-  // Nothing could progress while the cluster was off or had no leader.
+  // Count from the start of this leader's term at the earliest, because nothing can progress without a leader.
   if (!board.hasReached(Math.max(progressAtMs, board.input.term?.sinceMs ?? 0) + limitMs)) return undefined;
   const reason = `no progress for ${formatDuration(limitMs)}`;
   if (awaited === undefined) return reason;

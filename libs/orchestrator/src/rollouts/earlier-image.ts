@@ -58,8 +58,8 @@ export function runsImageOf(view: ClusterView, { TaskTemplate }: ServiceSpec, ta
 export function withImage(spec: ServiceSpec, { digest }: TaskImage): ServiceSpec {
   const TaskTemplate = withDigest(spec.TaskTemplate, digest);
   if (!spec.Labels?.[stackLabel]) return { ...spec, TaskTemplate };
-  // A deployment that resolves no tags keeps the running digest while this label matches its file. It must not keep this
-  // one, or it could never release the tag's next image.
+  // Change the label too. A deployment that resolves no tags keeps the running digest while the label matches its file,
+  // and could then never release the tag's next image.
   return {
     ...spec,
     TaskTemplate,
@@ -103,7 +103,7 @@ export function withEarlierImage(view: ClusterView, spec: ServiceSpec): ServiceS
   return image && hasTagMoved(view, spec, image) ? withImage(spec, image) : spec;
 }
 
-/** Somebody who releases by building a tag again and restarting the service must learn that this no longer works. */
+/** Warns that a rollback has pinned the digest, so that rebuilding the tag and restarting no longer releases anything. */
 export function keptDigestWarnings(
   view: ClusterView,
   service: Readonly<Service>,
@@ -113,7 +113,7 @@ export function keptDigestWarnings(
   const [name, digest] = imageOf(spec)?.split('@') ?? [];
   if (digest === undefined || imageOf(spec) !== imageOf(service.spec) || hasTemplateOf(view, spec, service))
     return [];
-  // A deployment rewrites this label, and has found the digest by looking up the tag.
+  // Skip deployments, which rewrite this label and have found the digest by looking up the tag.
   if (spec.Labels?.[imageLabel] !== service.spec.Labels?.[imageLabel]) return [];
   const history = specHistory(view, service);
   const wasAdded = history.some(

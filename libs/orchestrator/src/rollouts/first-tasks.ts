@@ -1,6 +1,6 @@
 /**
- * A version that works gives up its tasks only as the next one proves itself. Tasks are replaced so quickly that all
- * would be gone before the first new one crashes.
+ * Keeps a working version's tasks until the next version proves itself. Otherwise all would be replaced before the
+ * first new one crashes.
  */
 import { isWanted, type Task } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
@@ -57,7 +57,7 @@ function tasksOnTrial(board: ServiceBoard, rules: UpdateRules): Readonly<Task>[]
   const tried = board.sortedSlots().flatMap(({ tasks }) => {
     const ended = tasks.filter((task) => isOfRollout(board, task) && endedByItself(task));
     const live = tasks.filter(isOnTrial);
-    // An early crash is for the failure ratio to judge, and must not hold up the rollout for ever.
+    // Leave an early crash to the failure ratio, so that it does not hold up the rollout forever.
     return ended.length > 0 ? [...ended, ...live].filter((task) => hasRunFor(board, task, trialMs)) : live;
   });
   return tried.some((task) => hasRunFor(board, task, trialMs)) ? undefined : tried;

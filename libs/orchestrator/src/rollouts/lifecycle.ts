@@ -39,7 +39,7 @@ export function planRollout(board: ServiceBoard): void {
   else if (!isProven(board.service) && code !== 'requests') noteLateProof(board);
 }
 
-/** A scheduled service has tasks only during its runs, so nothing proves its version. */
+/** Ends a scheduled service's rollout as untried. It has tasks only during its runs, so nothing proves its version. */
 export function leaveUntried(board: ServiceBoard): void {
   const { view } = board.input;
   const { updateStatus, rollout, traffic } = board.service;
@@ -98,7 +98,7 @@ function planReplacing(board: ServiceBoard): void {
   );
   const total = evidence.proven + evidence.waiting + evidence.failed.length;
   const stops = rules.failureAction !== 'continue' && crashed.length / total > rules.maxFailureRatio;
-  // The ports do not wait for a restart, because the task that crashed may never have listened.
+  // Judge the ports without waiting for a restart, because the task that crashed may never have listened.
   const isTried = isComplete(evidence) || (evidence.restarted > 0 && evidence.waiting === evidence.restarted);
   const hasRun = isTried && !evidence.hasFailed && dirtySlots(board).length === 0;
   const ports = stops ? undefined : judgePorts(board, hasRun ? 'end' : 'during');

@@ -17,7 +17,7 @@ export function hasJustLostTask(view: ClusterView, service: Readonly<Service>, n
   // new version's errors for long.
   const isRecent = (atMs: number): boolean => Math.abs(nowMs - atMs) < limits.lostTaskMs;
   return currentTasksOf(view, service).some((task) => {
-    // A node that reconnects at once stops its task cleanly, so only the successor still shows the loss.
+    // Check the successor too: a node that reconnects at once stops its task cleanly, which hides the loss.
     if (task.cause === 'drain' && isRecent(task.createdAtMs)) return true;
     const isGone = wasInterrupted(task) || (!hasEnded(task) && isLost(view, task));
     return isGone && (isWanted(task) || isRecent(task.updatedAtMs));

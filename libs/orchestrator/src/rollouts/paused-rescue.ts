@@ -1,6 +1,6 @@
 /**
- * A rollback to the stable version pauses if one of its tasks fails, which may be for a passing reason. It must still
- * arrive, or the version that was taken back would serve for good.
+ * Resumes a rollback to the stable version that has paused because a task failed, perhaps for a passing reason.
+ * Otherwise the version that was taken back would serve for good.
  */
 import { isWanted } from '#libs/model';
 import type { ServiceBoard } from '../service-board.js';

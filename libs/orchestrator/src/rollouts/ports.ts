@@ -87,7 +87,7 @@ export function isChecked(board: ServiceBoard): boolean {
   const [test] = board.template.ContainerSpec?.Healthcheck?.Test ?? [];
   const check = entrancesOf(board)?.find(({ kind }) => kind === 'check');
   const hasPassed = (task: Readonly<Task>): boolean => {
-    // A node of 0.9.0 does not report `isChecked`, but its task runs only once it is healthy.
+    // A node of the previous release does not report `isChecked`, but its task runs only once it is healthy.
     if (task.status.isChecked || test === 'CMD' || test === 'CMD-SHELL') return true;
     const finding = check?.findingOf(task);
     return finding?.is === 'open' && finding.isChecked === true;
@@ -133,7 +133,7 @@ export function watchPorts(board: ServiceBoard): void {
   if (verdict.is === 'failed') end(board, { state: 'failed', ...verdict.failure });
 }
 
-/** Shares a transaction with the first replacement, after which the old tasks can no longer be asked. */
+/** Records the old tasks' ports in the transaction of the first replacement, after which they can no longer be asked. */
 function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]): void {
   const { state, servedPorts: known } = latestRollout(board.service);
   const added = entrances.flatMap(({ key, servedBy }) =>
@@ -143,7 +143,7 @@ function recordServedPorts(board: ServiceBoard, entrances: readonly Entrance[]):
     board.patchService(amended(board.service, { servedPorts: { ...known, ...Object.fromEntries(added) } }));
 }
 
-/** What a successful version serves. Its next update may find no task to ask, as when the service sleeps. */
+/** The ports that a successful version serves. They are stored, because its next update may find no task to ask. */
 function servedNow(entrances: readonly Entrance[], tasks: readonly Readonly<Task>[]): Rollout['servedPorts'] {
   const sample = tasks.slice(0, sampleSize);
   const served = entrances.flatMap(({ kind, key, findingOf }): [string, ServedBy][] => {
@@ -216,7 +216,7 @@ function judgeEntrance(
     if (finding.is === 'unanswered') {
       if (moment === 'during') return [];
       if (!board.hasReached(finding.sinceMs + limits.shortWaitMs)) return [{ is: 'waiting', blocks }];
-      // Ending the rollout would send the clients to a port that nobody has seen open.
+      // Roll back a change of ports, because ending the rollout would send clients to a port that nobody has seen open.
       return fail(
         noAnswer(board, task),
         holdsEarlierPorts(board.service) && servedBy ? 'rollback' : 'record',
@@ -229,7 +229,7 @@ function judgeEntrance(
   });
 }
 
-/** A task that has exited cannot be asked, so a version that never listens would pass once it has outlived the monitor time. */
+/** Fails a version whose task exited before it was seen to listen. It would otherwise pass by outliving the monitor time. */
 function judgeCrash(board: ServiceBoard, entrance: Entrance): TaskVerdict | undefined {
   const { id, stage } = latestRollout(board.service);
   // A task that has a check runs only once it has passed it.
@@ -268,13 +268,13 @@ function actionFor(board: ServiceBoard, { kind, servedBy, isAdded }: Entrance, t
   const { service } = board;
   // An update cannot continue past a task that waits, because that task never starts running.
   if (rolloutRules(service).failureAction === 'continue' && !isWaiting(task)) return 'record';
-  // A check that stayed would keep the next task from running.
+  // Roll back a new check, because it would keep the next task from running.
   if (kind === 'check' && isAdded) return 'rollback';
   if (latestRollout(service).stage === 'watching')
     return servedBy && keepsTasks(service) ? 'rollback' : 'record';
   if (servedBy === undefined && (service.stableRevisionId ?? service.revisionId) === service.revisionId)
     return isWaiting(task) ? 'stop' : 'record';
-  // The new version may have converted the data.
+  // Do not force a sole writer's rollback, because the new version may have converted the data.
   return isSoleWriter(board, task) && !isKept(board, task) ? 'stop' : 'rollback';
 }
 
@@ -290,7 +290,7 @@ function announce(board: ServiceBoard, waits: readonly { blocks: boolean; port?:
   // While tasks are replaced, the status of one that does not run yet shows its wait.
   const { port } = waits.find((wait) => wait.port && (wait.blocks || stage === 'watching')) ?? {};
   if (state !== 'running' || kind === 'rollback' || port === awaitedPort) return;
-  // Until a node has answered again, nothing says that the wait is over.
+  // Keep the message until a node has answered again, because nothing says yet that the wait is over.
   if (port === undefined && waits.some((wait) => wait.port === undefined)) return;
   const message = port === undefined ? undefined : `${waitingForPorts} port ${port}`;
   board.patchService(amended(board.service, { awaitedPort: port, message }));

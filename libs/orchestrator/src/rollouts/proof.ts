@@ -72,7 +72,7 @@ function hasDoneItsWork(board: ServiceBoard, task: Readonly<Task>): boolean {
     : earlier.some(({ status }) => status.state === 'failed');
 }
 
-/** An exit that has failed a rollout proves nothing later, so that a retry ends like the first try. */
+/** True if the task has done its work. An exit that has failed a rollout does not count, so a retry ends the same way. */
 function hasCompleted({ input, service }: ServiceBoard, task: Readonly<Task> | undefined): boolean {
   return (
     task?.status.state === 'complete' &&
@@ -126,7 +126,8 @@ function judgeWatchedSlot(board: ServiceBoard, slot: Slot, proofMs: number): Slo
   if (hasCompleted(board, ended.at(-1))) return 'proven';
   const wanted = wantedTasks(board, slot);
   if (hasProvenTask(board, wanted, proofMs)) return 'proven';
-  // A check is of a version that is proven already, and a node's absence says nothing against it.
+  // In a check, ignore a slot that lost its node: the version is proven, and the node's absence says nothing against
+  // it.
   if (latestRollout(board.service).kind === 'check' && wanted.length > 0 && wanted.every(isDisplaced))
     return 'empty';
   const tries = ended.filter((task) => isOfRollout(board, task));

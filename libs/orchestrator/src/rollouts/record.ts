@@ -150,7 +150,7 @@ export function appended(
     service.rollouts && amended(service, { ...ending, endedAtMs: rollout.startedAtMs }).rollouts;
   const last = earlier?.at(-1);
   const id = `${service.id}.${Number(last?.id.split('.').at(-1) ?? 0) + 1}`;
-  // Until a rollout succeeds, the tasks do not show what the working version served.
+  // Carry the served ports over until a rollout succeeds, because until then the tasks do not show them.
   const inherited = last?.servedPorts && last.state !== 'succeeded' && { servedPorts: last.servedPorts };
   const next: Rollout = { state: 'running', stage: 'watching', ...inherited, ...rollout, id };
   return fieldsOf(service, [...(earlier ?? []), next].slice(-recordsMax));

@@ -74,7 +74,7 @@ export function requestFailure(
   releaseId?: string,
 ): string | undefined {
   const { before = none, during = none } = watchOf(view, service, releaseId) ?? {};
-  // Requests without an error are stored only beside some with one, so they must not count either way.
+  // Ignore an error-free baseline. Such requests are stored only beside errors, so they must not affect the verdict.
   const standard = before.bad === 0 ? none : before;
   if (!hasMoreErrors(during, standard, rolloutSettings(service.spec).maxErrors, moment)) return undefined;
   const earlier = before.bad === 0 ? 'none' : countOf(before);

@@ -72,7 +72,7 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isInDoubt:
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
-  // A replica without a node must not keep the others on the version that a rollback leaves.
+  // In a rollback, do not count a replica without a node, or it would keep the others on the version being left.
   const goesBack = latestRollout(board.service).kind === 'rollback';
   const counted = board
     .tasks()
@@ -117,7 +117,7 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
     revisionId: board.service.revisionId,
     startGate: awaited && { afterTask: awaited.id },
   });
-  // Before a rollback the data may have been set back, and the version that it leaves must not start on that.
+  // Keep no restarting task in a rollback: the data may have been set back, and the newer version must not start on it.
   const mayRestart = !mustFollow(board, successor) && latestRollout(board.service).kind !== 'rollback';
   const kept =
     serving ?? outgoing.findLast((task) => mayRestart && task.cause === 'restart' && isStandIn(board, task));

@@ -47,7 +47,7 @@ export function countRequests(
   const { id, rollout } = service;
   if (rollout === undefined) return [];
   const counts = countsOf(view, service);
-  // A version that was rolled back may still fail the requests that it had when it began to drain.
+  // Count only the versions in use. One that was rolled back may still fail the requests that it is draining.
   const judged = new Set<string | undefined>([rollout.revisionId, service.previousRevisionId]);
   for (const task of view.tasksOfService(id)) if (isWanted(task)) judged.add(task.revisionId);
   for (const [revisionId, traffic] of reports.flatMap((report) => Object.entries(report))) {

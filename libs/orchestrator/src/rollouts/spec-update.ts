@@ -171,7 +171,7 @@ function recordFields(
   );
 }
 
-/** The running tasks were promised their volumes, whatever the earlier version says about sharing. */
+/** True if the running tasks have exclusive volumes and `target` does not. They must then stop before it starts. */
 export const leavesSoleWriter = (
   view: ClusterView,
   { id, spec }: Readonly<Service>,
@@ -179,7 +179,7 @@ export const leavesSoleWriter = (
 ): boolean =>
   endsExclusive(spec, target) && (hasWritableData(spec.TaskTemplate) || usesAnonymousVolumes(view, id));
 
-/** The same holds in an update, unless the new spec accepts sharing, or asks for both versions side by side. */
+/** Like `leavesSoleWriter`, for an update whose spec neither accepts sharing nor asks for both versions side by side. */
 export const updatesSoleWriter = (
   view: ClusterView,
   service: Readonly<Service>,
@@ -189,7 +189,7 @@ export const updatesSoleWriter = (
   rolloutSettings(next).strategy === undefined &&
   leavesSoleWriter(view, service, next);
 
-/** Swarm's rollbacks default to stop-first, which takes down a service that its updates keep up. */
+/** True if a rollback should start first, as the service's updates do. Swarm's default of stop-first would take it down. */
 export function inheritsStartFirst(
   view: ClusterView,
   live: Readonly<Service> | undefined,
@@ -237,7 +237,7 @@ function previousFields(
   };
 }
 
-/** The previous version would not see what was written there, so no rollback may skip the current one, proven or not. */
+/** True if only this version serves, with a new writable mount. No rollback may skip it, or those writes would be hidden. */
 function servesWithNewMount(view: ClusterView, service: Readonly<Service>): boolean {
   const { id, revisionId, spec, previousSpec = spec } = service;
   const placesOf = ({ TaskTemplate }: Service['spec']): string[] =>

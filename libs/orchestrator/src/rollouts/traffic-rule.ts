@@ -7,10 +7,10 @@ import { requestFailure } from './release-requests.js';
 import type { Moment } from './verdict.js';
 
 const changesWay = /^(enxame|traefik)\.http\.(?!allow$)/;
-/** A running rollout reserves the old host names and secrets, which a script may want to use at once. */
+/** Changes of these labels get no monitor time: a running rollout reserves the old names, which a script may need at once. */
 const namesClaim = /^enxame\.http(\.(auth|certificate|redirect-from))?$|^traefik\..*\.rule$/;
 
-/** Scaling is never judged, and a rescue must arrive. A canary or blue-green rollout compares its two sides instead. */
+/** False for scaling, for a rescue, which must finish, and for a canary or blue-green rollout, which compares its sides. */
 export function isJudgedByRequests(service: Readonly<Service>): boolean {
   const { state, kind, from, to, allowsErrors } = latestRollout(service);
   const isScaling = kind === 'check' && from?.number === to.number;

@@ -154,7 +154,8 @@ function advance(board: ServiceBoard, rollout: RolloutProgress, result: StepResu
   const isPreview =
     rollout.phase === 'testing' && strategy === 'blue-green' && needsPromotion(board, rollout);
   const isOver = hasWaited(board, board.service, {
-    // A long step time is meant to keep the old tasks, and must not hold up a deployment that only needs a promotion.
+    // Shorten the step before a promotion. A long step time is meant to keep the old tasks, not to delay the
+    // deployment.
     ms: isPreview ? Math.min(stepTimeMs, limits.shortWaitMs) : stepTimeMs,
     sinceMs: Math.max(
       ...[rollout.sinceMs, rollout.windowMs].map((ms) => ownTime(board.input, board.service, ms)),

@@ -76,7 +76,7 @@ export function judge(traffic: Comparison, maxErrors: number, moment: Moment): J
     `${countOf(test.new, ' requests')} ${test.verb} on the new version, ${countOf(test.old)} on the old`;
   const { requests, errors } = traffic.new;
   const onlyFails = errors === requests;
-  // Few requests without an error say little about the old version, but enough against one that fails them all.
+  // If the new version fails every request, ignore an error-free old sample, which may be too small for the test.
   const standard = onlyFails && failures.old.bad === 0 ? { total: 0, bad: 0 } : failures.old;
   if (hasMoreErrors(failures.new, standard, maxErrors, moment))
     return { verdict: 'fail', reason: `a high error rate: ${describe(failures)}`, ...figures };

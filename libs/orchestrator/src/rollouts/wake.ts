@@ -24,7 +24,7 @@ export function wakeForUpdate(board: ServiceBoard): void {
     kind === 'rollback'
       ? from?.revisionId !== to.revisionId || holdsEarlierPorts(service)
       : stage === 'replacing' || (kind === 'update' && isAsleepWithUpdate(input.view, service));
-  // Sleep must not turn a failure into `untried`, which counts as up.
+  // Also wake for a retry, or sleep would turn a failure into `untried`, which counts as up.
   const retries = retriesFailure(service) && isScaledAutomatically(service);
   if (!hasNewVersion && !retries && !hasPortsToTry(board)) return;
   const decision = { to: 1, reason: 'trying an update', atMs: input.nowMs };
@@ -33,7 +33,7 @@ export function wakeForUpdate(board: ServiceBoard): void {
 }
 
 /**
- * In a start-first update, the old version serves visitors until the new one does, which may be never. A canary or
+ * Starts the old version in a start-first update, to serve until the new one does, which may be never. A canary or
  * blue-green rollout wakes it by itself.
  */
 function wakeStableVersion(board: ServiceBoard): void {

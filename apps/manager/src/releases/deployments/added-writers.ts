@@ -20,7 +20,7 @@ export function requireNoAddedWriter(
   for (const { name, isJob } of own) {
     const spec = specs.get(name)!;
     if (!writers.includes(spec)) continue;
-    // A service is stopped while a job runs that it waits for.
+    // Ignore the services that wait for this job, because they are stopped while it runs.
     const others = isJob ? writers.filter(({ Name }) => !reachedFrom(Name, after).has(name)) : writers;
     const error = addedWriterError(view, spec, others);
     if (error !== undefined) throw error;

@@ -1,4 +1,4 @@
-/** Moves a deployment's steps on: copies the rollouts' outcomes, takes failures back, and starts what is due. Pure. */
+/** Advances a deployment's steps: copies the rollouts' outcomes, rolls back failures, and starts what is due. Pure. */
 import { findRollout } from '#libs/orchestrator';
 import type { Deployment, Step } from './deployment-table.js';
 import { reopened } from './finish.js';
@@ -53,7 +53,7 @@ export function cancelSteps(
     if (step.state === 'queued' && deployment.cancel!.stopsJobs && waitOf(progress, step)?.kind === 'job')
       return stopAwaitedJob(transaction, step);
     if (!isWatched(step)) return step;
-    // A service that is going back already goes on doing so.
+    // Let a service that is already rolling back finish that.
     if (step.failure !== undefined && !step.isJob) return { ...step, state: 'cancelled' };
     return goBack(transaction, deployment, { ...step, state: 'cancelled', text: 'cancelled' });
   });
@@ -79,7 +79,7 @@ export function startSteps(
       continue;
     }
     steps[at] = startStep(transaction, { ...deployment, steps }, step);
-    // The next step may need what a removal frees, and the leader's other loops free that.
+    // Stop after a removal: the next step may need its port or data, which the leader's other loops must free first.
     if (step.action === 'remove' || hasFailed(steps[at]!)) break;
   }
   return { steps, mayGoOn };
@@ -97,7 +97,7 @@ export function settleSteps(
       return steps.with(at, open.state === 'failed' ? goBack(transaction, deployment, open) : open);
   }
   if (steps.some(({ keepsSites }) => keepsSites)) {
-    // A route that is widened stays with its first owner, so a pruned one must go at the same moment.
+    // Prune a route's old owner in the same transaction, because a widened route stays with its first owner.
     const owners = prunedOwners(transaction.view, deployment, steps);
     const switched = dropOldSites(transaction, deployment, steps);
     return switched.map((step, at) =>

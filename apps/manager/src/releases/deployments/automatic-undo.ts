@@ -1,4 +1,4 @@
-/** Nobody reviews an automatic undo, so it does not start where it could do more harm than the failure. Pure. */
+/** Blocks an automatic undo where it could do more harm than the failure, because nobody reviews its plan. Pure. */
 import { guards, routeSecretsOf, type ClusterView } from '#libs/model';
 import { replicasMaxOf } from '#libs/compose/changes';
 import { writtenBy } from './data-history.js';
@@ -45,7 +45,7 @@ export function whyNotUndone(
     : undefined;
 }
 
-/** An undo would start such a service again, perhaps beside a repair of its data. */
+/** True if a user has stopped or removed the service. An undo would restart it, perhaps during a repair of its data. */
 function isStoppedByHand(view: ClusterView, deployment: Readonly<Deployment>, step: Step): boolean {
   const { stage, name, isJob, rolloutId, wasStopped, state } = step;
   if (stage !== 'services' || isJob || rolloutId === undefined || (wasStopped && state !== 'done'))

@@ -35,7 +35,7 @@ function jobWrittenBy(view: ClusterView, { kind, name, action }: Step): Readonly
     : undefined;
 }
 
-/** A global job is meant to run on several nodes at once. */
+/** Finds a task that may still run on a node that is down. Skips global jobs, which run on several nodes by design. */
 function unseenTaskOf(view: ClusterView, { id, spec }: Readonly<Service>): Readonly<Task> | undefined {
   return spec.Mode?.GlobalJob ? undefined : view.tasksOfService(id).find((task) => mayRunUnseen(view, task));
 }

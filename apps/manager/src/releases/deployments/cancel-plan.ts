@@ -7,7 +7,7 @@ import { deployments, isOpen, type Deployment } from './deployment-table.js';
 import { planDeployment } from './plan-deployment.js';
 import { Transaction } from './transaction.js';
 
-/** A step whose job still runs never ends in the copy. */
+/** Limits the simulation, because a step whose job is still running never ends in the copy. */
 const roundsMax = 5;
 
 export function describeCancel(context: WriteContext, before: Readonly<Deployment>): ActionPlanDto {

@@ -1,4 +1,4 @@
-/** A deployment's record never changes, so this says where the stack no longer is what the record shows. Pure. */
+/** Reports how a stack differs from its last deployment now, because that deployment's record never changes. Pure. */
 import {
   scaleRangeOf,
   wantedReplicas,
@@ -38,7 +38,7 @@ function releasedSpecs(view: ClusterView, row: Readonly<Deployment>): ServiceSpe
 export function troubleSince(input: FinishInput, row: Readonly<Deployment>): string | undefined {
   const { view } = input;
   const specs = releasedSpecs(view, row);
-  // The requests from before the last change say nothing about the present version.
+  // Count only the requests since the last change, because earlier ones say nothing about the present version.
   const changedAtMs = historyOf(view, row.stack).findLast(({ steps }) =>
     steps.some((step) => step.hasWritten),
   )?.updatedAtMs;
@@ -62,7 +62,7 @@ export function troubleSince(input: FinishInput, row: Readonly<Deployment>): str
     const change = isSameSpec(view, live.spec, spec) ? '' : ', after a change by other means';
     return `service ${spec.Name} ${what}${change}. See "enxame ${ofTasks ? 'why' : 'logs'} ${spec.Name}"`;
   }
-  // The gateway answers for a closed route itself, so no service's requests show it.
+  // Check the routes too: the gateway answers for a closed route itself, so no service's request counts show it.
   return specs.length === 0
     ? undefined
     : routeFailure(view, row.steps, ({ noGateway }) => noGateway !== 'starting')?.reason;
@@ -86,7 +86,7 @@ function taskTrouble(
     : undefined;
 }
 
-/** A sole task counts as running before its program listens, so only the monitor time shows that the outage is over. */
+/** True if all running tasks restarted within the monitor time. A task counts as running before its program listens. */
 function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, nowMs: number): boolean {
   const running = view.tasksOfService(id).filter(runs);
   const { monitorMs } = updateRules(spec.UpdateConfig);
@@ -95,7 +95,7 @@ function hasJustRestarted(view: ClusterView, { id, spec }: Readonly<Service>, no
   return running.length > 0 && running.every(isNew);
 }
 
-/** A deployment ends once it has begun its rollbacks, so its record cannot say whether they have arrived. */
+/** Reports rollbacks that still run or have failed. The record cannot, because a deployment ends once they have begun. */
 function unfinishedRollbacks(view: ClusterView, row: Readonly<Deployment>): string[] {
   if (historyOf(view, row.stack).at(-1)?.number !== row.number) return [];
   return row.steps.flatMap(({ kind, name, hasWritten }) => {
@@ -121,7 +121,7 @@ export function changesSince(view: ClusterView, row: Readonly<Deployment>): stri
     const live = view.serviceByName(name);
     if (live === undefined) return `Service ${name} has been removed.`;
     const { running, wanted, failed } = replicasOf(view, live);
-    // `max_failure_ratio` raises no doubt about a replica that fails later.
+    // Check this separately, because `doubtAbout` tolerates failed replicas up to `max_failure_ratio`.
     const hasLostReplica = failed > 0 && !isScheduled(view, live) && hasCrashedSince(view, live, row.version);
     return [
       ...(isSameSpec(view, live.spec, spec) ? [] : [`Service ${name} has been changed by other means.`]),

@@ -7,7 +7,7 @@ import { isUp, nodesLeftBehind } from './judge-service.js';
 import { servicesOf } from './route-outcome.js';
 import { runsOnce } from './stack-content.js';
 
-/** What a success has not shown to work. None of it fails the deployment, but its result does not say "is up". */
+/** Lists what a successful deployment has not shown to work. The result then does not say "is up". */
 export function unconfirmedParts(
   view: ClusterView,
   { kind, content }: Readonly<Deployment>,
@@ -57,7 +57,7 @@ export const leftoverNotes = (deployment: Readonly<Deployment>, steps: readonly 
   ...leftBehindNotes(deployment, steps),
 ];
 
-/** An undo is the usual advice, but it would bring back only more old code. */
+/** Advises deploying again if a job ran for a version that did not go live. An undo would only bring back more old code. */
 function leftBehindNotes({ kind }: Readonly<Deployment>, steps: readonly Step[]): string[] {
   const hasRun = (name: string): boolean =>
     steps.some((step) => step.name === name && step.isJob && step.hasWritten && step.state === 'done');
@@ -76,7 +76,7 @@ function leftBehindNotes({ kind }: Readonly<Deployment>, steps: readonly Step[])
       ];
 }
 
-/** For a failure: what its steps do not say about the cause. */
+/** Suggests `--allow-errors` if requests or checks caused the failure. */
 export function causeNotes(view: ClusterView, deployment: Readonly<Deployment>): string[] {
   const codes = deployment.steps.map(
     ({ rolloutId = '', hasWritten }) => hasWritten && findRollout(view, rolloutId)?.code,

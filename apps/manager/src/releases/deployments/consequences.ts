@@ -24,7 +24,7 @@ import { withOldNetworks } from './kept-networks.js';
 import { stayingNotes } from './left-data.js';
 import { sharesNetwork } from './step-waits.js';
 
-/** How an undo replaces the tasks. Only the rollback settings themselves let two of them write to a mount. */
+/** How an undo replaces the tasks. Two tasks write to one mount at once only if the rollback settings ask for that. */
 export function rollbackConfigOf(view: ClusterView, target: ServiceSpec): UpdateConfig {
   const live = view.serviceByName(target.Name);
   if (live && leavesSoleWriter(view, live, target))

@@ -1,4 +1,4 @@
-/** A scheduled service is normally untried when its deployment ends. If its version has run by then, that is told. Pure. */
+/** Reports a scheduled service's failed runs. Its version has normally not run yet when its deployment ends. Pure. */
 import { stackLabel, type ClusterView, type Service } from '#libs/model';
 import { cronPauses, cronRuns, currentTasksOf, isScheduled, runId, runsOf } from '#libs/orchestrator';
 import { failuresInRow } from '../../scheduling/cron/schedule-health.js';
@@ -23,7 +23,7 @@ export function withFailedRuns(view: ClusterView, step: Step): Step {
 export function keepsFailingRuns(view: ClusterView, service: Readonly<Service>): boolean {
   const { id, revisionId, spec } = service;
   if (cronPauses.rows(view).get(id) !== undefined) return false;
-  // Going back takes up an old revision again, and a restore gives the runs other data.
+  // Also count from the last deployment's change: a rollback reuses an old revision, and a restore changes the data.
   const changing = historyOf(view, spec.Labels?.[stackLabel] ?? '').findLast(
     ({ steps, data }) =>
       data?.action === 'restore' || steps.some(({ objectId, hasWritten }) => hasWritten && objectId === id),

@@ -26,7 +26,7 @@ function statesOf(history: History, snapshots: Snapshots): States {
   const states: States = new Map();
   let after = untouched;
   for (const row of history) {
-    // The records of 0.8.0 store neither state.
+    // Derive both states for a record in the stored format without `dataBefore` and `undoesTo`.
     const before = row.dataBefore ?? after;
     if (row.kind === 'undo')
       after = afterUndo(row, before, row.undoesTo ?? goalOf(row, before, states, snapshots));

@@ -7,7 +7,7 @@ import { errorCodeOf, faultOf } from '#libs/model';
 import { dataNodesOf, limits, resolveNode, stackSnapshots, type NodeReference } from '#libs/orchestrator';
 import type { DataRun } from './data-run.js';
 
-/** Each attempt may pause a database or copy a volume, so there are few. Only the check of the nodes repeats often. */
+/** Few attempts, because each may pause a database or copy a volume. Only the check of the nodes repeats often. */
 const attemptsMax = 4;
 const pollMs = 250;
 
@@ -25,7 +25,7 @@ export async function withRetries(
     }
 }
 
-/** An agent that restarts forgets its staged data, and the leader may see it as down for a moment. */
+/** True for the signs of an agent's restart: it forgets its staged data, and may appear to be down for a moment. */
 function mayBeRestart(run: DataRun, error: unknown): boolean {
   return (
     errorCodeOf(error) === 'unavailable' ||

@@ -30,7 +30,7 @@ const isDue = (row: Readonly<Deployment> | undefined): row is Readonly<Deploymen
 export class DataRunner extends LeaderLoop {
   /** By the deployment's ID. */
   readonly #running = new Map<string, AbortController>();
-  /** The holders of the previous leader's locks. Waiting for those to expire would keep the services stopped. */
+  /** The holders of the previous leader's locks. Those are deleted, because waiting would keep the services stopped. */
   #formerHolders: string[] = [];
 
   constructor(

@@ -57,7 +57,7 @@ export function planDataUndo(
   const snapshot = requireSnapshot(view, target);
   const { takenBy = 0, changed, copies } = snapshot;
   const written = writtenBy(history.filter(({ number }) => number >= takenBy));
-  // An undo without data leaves a newer job in place, so the snapshot may have the work of a job that the target lacks.
+  // Also look at the deployment that took the snapshot: an undo without data leaves a newer job and its work in place.
   const atSnapshot = history
     .filter((row) => row === target || row.number === takenBy)
     .flatMap(({ content }) => content.services);
@@ -140,7 +140,7 @@ export function planDataUndo(
   };
 }
 
-/** After several tries, an undo restores the snapshot from before the first. A later one may have more of the writes. */
+/** Mentions a later snapshot with more of the writes. After several tries, an undo restores the one from before the first. */
 function laterSnapshotNotes(view: ClusterView, snapshot: Readonly<StackSnapshot>): string[] {
   const { stack, sequence, dataOf } = snapshot;
   const later = beforeCompletedJob(historyOf(view, stack), keptSnapshots(view, stack));
@@ -258,7 +258,7 @@ export function requireWholeData(view: ClusterView, stack: string, specs?: reado
   }
 }
 
-/** Stopping a migration is the user's decision. */
+/** Throws while one of the stack's jobs runs, because only the user may decide to stop a migration. */
 export function requireNoJob(view: ClusterView, stack: string): void {
   const { Name } = servicesOf(view, stack).find((service) => isRunningJob(view, service))?.spec ?? {};
   if (Name !== undefined)
@@ -286,7 +286,7 @@ export function restoreStep(
   steps: readonly Step[],
 ): DataStep | undefined {
   if (volumes.length === 0) return undefined;
-  // An unchanged service that is not up may still have tasks of the version that failed.
+  // Also stop an unchanged service that is not up, because it may still have tasks of the version that failed.
   const changing = steps.filter(({ kind, name, action }) => {
     const live = kind === 'service' ? view.serviceByName(name) : undefined;
     return live !== undefined && (action !== 'keep' || !isUp(view, live));
@@ -338,7 +338,7 @@ export function mustFinish({ data, steps }: Readonly<Deployment>): boolean {
   );
 }
 
-/** After a failure between swaps, no task may use the volumes, because they are from different times. */
+/** Marks the volumes as lost after a failure between swaps, so that no task uses data from different times. */
 export function planHalfRestored(
   view: ClusterView,
   { stack, restores, data }: Readonly<Deployment>,
@@ -353,7 +353,7 @@ export function planHalfRestored(
 export const finishCommand = ({ stack, restores }: Pick<Deployment, 'stack' | 'restores'>): string =>
   `enxame stack undo ${stack} --to ${restores} --with-data`;
 
-/** A task on a paused node keeps running, but would get no successor there once the restore has stopped it. */
+/** Throws if a task on a paused node uses the volume. After the restore has stopped it, no successor could start there. */
 function requireNoPausedUser(view: ClusterView, stack: string, volume: string): void {
   const paused = servicesOf(view, stack)
     .filter(({ spec }) => mountedDataOf(spec).some(({ name }) => name === volume))

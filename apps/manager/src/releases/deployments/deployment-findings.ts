@@ -17,7 +17,7 @@ import { restoredDataAdvice } from './restored-data.js';
 import { isSameContent, isSameSpec, servicesOf } from './stack-content.js';
 import { originOf } from './upgraded-data.js';
 
-/** An undo that stops its services for a moment is no problem. */
+/** An undo is reported only once it has kept its services stopped for this long. */
 const stalledMs = 15_000;
 
 export function deploymentFindings(view: ClusterView, nowMs: number): Identified[] {
@@ -86,7 +86,7 @@ function failures(view: ClusterView, nowMs: number): Identified[] {
   });
 }
 
-/** The other problems of such a stack suggest repairing a node, although cancelling ends the outage at once. */
+/** Suggests cancelling a stalled undo, which ends the outage at once. The stack's other problems suggest repairing a node. */
 function stalledUndo(view: ClusterView, row: Readonly<Deployment>, nowMs: number): Identified[] {
   const { stack, number, data, cancel, updatedAtMs } = row;
   if (data?.state !== 'running' || !data.isStopping || data.stops.length === 0 || cancel) return [];
@@ -130,7 +130,7 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
     steps.some(({ hasWritten }) => hasWritten) ||
     (!isWithData && steps.every(({ action }) => action === 'keep'));
   const failedTarget = hasTried ? restores : undefined;
-  // An even older version fits the migrated data no better.
+  // Suggest no older version after a migration, because it would fit the data no better.
   if (failedTarget !== undefined && !isWithData && hasMigratedSince(history, failedTarget))
     return hasOwnSnapshot(view, stack, failedTarget)
       ? [`${finishCommand(row)}   # to bring its data back too`]
@@ -145,12 +145,12 @@ function undoAdvice(view: ClusterView, row: Readonly<Deployment>): string[] {
   const other = history.findLast(
     (each) =>
       each.state === 'succeeded' &&
-      // Somebody had a reason to undo a later release.
+      // Skip later releases, because somebody had a reason to undo them.
       originOf(history, each.number) <= originOf(history, lastSuccess) &&
       !isFailedVersion(each),
   );
   if (other === undefined || (isWithData && !hasOwnSnapshot(view, stack, other.number))) return [];
-  // The stack runs that version already, and an undo would leave it.
+  // Suggest nothing if the stack already runs that version, because an undo would leave it.
   if (!failedContent && other === history.at(-2) && steps.every(({ action }) => action === 'keep')) return [];
   const options = `${failedContent ? ` --to ${other.number}` : ''}${isWithData ? ' --with-data' : ''}`;
   const hasMigrated = hasMigratedSince(history, other.number);

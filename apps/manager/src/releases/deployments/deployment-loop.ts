@@ -64,7 +64,7 @@ export class DeploymentLoop extends LeaderLoop {
     return [];
   }
 
-  /** A clock that was set is like another leader's. */
+  /** Restarts the timers if the clock was set, as a change of leader does. */
   #followClock(): void {
     const steps = this.clock.countSteps?.() ?? 0;
     if (steps !== this.#clockSteps) for (const id of this.#watches.keys()) this.#watches.set(id, new Map());
@@ -84,7 +84,7 @@ export class DeploymentLoop extends LeaderLoop {
     for (const { id } of open) await this.#advance(id).catch((error: unknown) => errors.push(error));
     await this.#sweep();
     if (errors.length > 0) throw errors[0];
-    // A large deployment leaves the leader at least as much time as it takes.
+    // Rest about as long as this run took, so that a large deployment leaves the leader time for other work.
     return Math.max(restMs, Math.min(this.clock.nowMs() - startedAtMs, 10 * restMs));
   }
 

@@ -100,7 +100,7 @@ export interface Step {
   hasWritten?: true;
   /** The store's index when the step was planned or done. A crash after that has the service checked again at the end. */
   doneAtIndex?: number;
-  /** It has been checked again after a crash, so the next one fails it. */
+  /** The service was checked again after a crash, so the next crash fails the step. */
   hasCrashed?: true;
   /** The service is unchanged, and its tasks were failing when the deployment began. */
   wasFailing?: true;
@@ -119,7 +119,7 @@ export interface Step {
    * that change.
    */
   isOverridden?: true;
-  /** It gets requests that another service has answered, which may be only at the deployment's end. */
+  /** The service takes over requests from another one, possibly only at the deployment's end. */
   takesRoute?: true;
   /** The service hands routes over to another one, and keeps them until all services are up. */
   keepsSites?: true;
@@ -131,7 +131,7 @@ export interface Step {
   wasStopped?: true;
   /** The `programOf` the version that the step found, if that had run once and exited. */
   completedProgram?: string;
-  /** The same, if it may exit for good but was running. */
+  /** Like `completedProgram`, for a program that may exit for good but was still running. */
   runningProgram?: string;
   /** The targets of the published ports that it takes from a service which served them. */
   inheritedPorts?: number[];
@@ -339,7 +339,7 @@ export function reserverOf(
   return reservationsIn(view).find(({ stack, specs }) => stack !== exceptStack && specs.some(uses))?.stack;
 }
 
-/** Only an undo restores data, so any other deployment's hold is for a job. */
+/** True if the service is held for a job. Only an undo restores data, so this holds for any other deployment. */
 export const isForJob = (view: ClusterView, { stack }: Readonly<HeldService>): boolean =>
   deployments.find(view, 'open', stack)?.kind === 'deploy';
 
@@ -378,7 +378,7 @@ const rolloutSteps = memoized(
     new Map(steps.flatMap((step) => (step.rolloutId === undefined ? [] : [[step.objectId, step]]))),
 );
 
-/** After their deployment's end, sites stay withheld until a rollout of the service succeeds. */
+/** The sites that gateways leave out for the service. After the deployment, they stay out until a rollout succeeds. */
 export function withheldSitesOf(view: ClusterView, service: Readonly<Service>): string[] {
   const { id, spec, rollouts, stableRevisionId } = service;
   for (const row of historyOf(view, stackOf(spec)).reverse()) {

@@ -136,7 +136,7 @@ export class DeploymentsController {
       return version === undefined ? row.state !== 'running' : row.version > version;
     });
     const row = this.#find(access, stack, String(number));
-    // One that has ended during the wait has only just been judged.
+    // Skip the search for trouble if the deployment ended during the wait, because it has only just been judged.
     return state === 'succeeded'
       ? this.#withTrouble(access, row)
       : presentDeployment(access, this.store.view(), row);
@@ -236,7 +236,7 @@ export class DeploymentsController {
     return Object.assign(presentDeployment(access, view, row), { trouble });
   }
 
-  /** A snapshot's time is by the leader's clock. Undefined if the leader does not answer. */
+  /** Reads the leader's clock, by which snapshots are dated. Undefined if the leader does not answer. */
   async #leaderNowMs(): Promise<number | undefined> {
     const id = this.leadership.leaderNode()?.id;
     if (id === undefined) return undefined;

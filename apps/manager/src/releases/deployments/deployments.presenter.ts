@@ -134,7 +134,7 @@ export function presentSteps(
       rollout: rolloutId,
       evidence:
         state === 'done' && action !== 'keep' ? findRollout(view, rolloutId ?? '')?.evidence : undefined,
-      // A warning may quote a label's value.
+      // Hide warnings from callers who may not see values, because a warning may quote a label's value.
       warnings: seesValues(access) ? withoutSharingWarnings({ content, steps }, name, warnings) : [],
       changes: differences.map(({ field, change, before, after }) => ({
         field,

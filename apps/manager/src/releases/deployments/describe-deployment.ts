@@ -31,8 +31,8 @@ export function describeDeployment({ before, after: row }: RowChange<Deployment>
     replaced: `was replaced${because(reason)}`,
   };
   const isBad = state === 'failed' || notUp !== undefined;
-  // Alert here only if the failure is being undone, and when that is done. A failure that remains is reported as a problem, which has its own
-  // alert.
+  // Alert only for a failure that is being undone, and resolve the alert when the undo succeeds. A failure that remains
+  // is reported as a problem, which has its own alert.
   const alert = { key: `failed-deployment/stack/${stack}`, commands: [`enxame stack history ${stack}`] };
   return [
     {

@@ -11,7 +11,7 @@ export interface CheckAnswer {
 
 type Ask = (view: ClusterView, service: Readonly<Service>) => Promise<CheckAnswer | undefined>;
 
-/** At the end, a check fails only this many times in a row, because the first may meet a connection that a restart has cut. */
+/** At the end, a check is tried this many times, because the first try may use a connection that a restart has cut. */
 const tries = 3;
 const pauseMs = 1_000;
 

@@ -142,7 +142,7 @@ export function brokenService(
     : brokenByEarlierTry(input, deployment, steps);
 }
 
-/** A retry must not succeed merely because the try before it has left a service failing. */
+/** Finds a service that an earlier try has left failing, so that a retry does not succeed by calling that an old problem. */
 function brokenByEarlierTry(
   input: FinishInput,
   deployment: Readonly<Deployment>,
@@ -170,7 +170,7 @@ function troublesOf(input: FinishInput, deployment: Readonly<Deployment>, steps:
     if (ofTasks !== undefined || deployment.allowsErrors) return ofTasks;
     const answer = step?.passedCheck === false ? checks?.of(view, entry, moment) : undefined;
     if (answer?.passes === false) return `fails its check (${answer.text})`;
-    // Errors from before a change say nothing about the present.
+    // Use the requests since this deployment's changes, because earlier errors say nothing about the present.
     const { total, bad } = requestsDuring(view, service, deployment.id);
     const stillFails = total === 0 ? !hasChanged : 2 * bad >= total;
     return stillFails && failsRequests(view, service) ? 'fails its requests' : undefined;

@@ -66,7 +66,7 @@ export function goBack(transaction: Transaction, deployment: Readonly<Deployment
   );
 }
 
-/** A job that runs is not interrupted, unless the user asks for that. But it gets no further try. */
+/** Prevents further tries of the job. A running job is interrupted only if the user asks for that. */
 function stopJob(
   transaction: Transaction,
   { cancel }: Readonly<Deployment>,
@@ -92,7 +92,7 @@ function stopJob(
   return { ...step, state: 'running', failure: step.failure ?? step.text };
 }
 
-/** There is no earlier version to return to, and removing the service would delete its logs. */
+/** Stops a new service that has failed. It has no version to return to, and removing it would delete its logs. */
 function stopNew(
   transaction: Transaction,
   { kind, steps }: Readonly<Deployment>,
@@ -131,7 +131,7 @@ function rollBack(
   const proven = servedBefore(view, service);
   if (previousSpec === undefined || (keepsTasks && fingerprintOf(previousSpec) !== step.fingerprint))
     return step;
-  // An undo must arrive, unless it has left a version that works on the present data.
+  // Do not roll back an undo's step, unless the version that it left works on the present data.
   if (deployment.kind === 'undo') {
     const mayReturn =
       (proven !== undefined || undoesProven(service)) && !isDataRestored(view, deployment.stack);
@@ -139,7 +139,7 @@ function rollBack(
     if (!isCancelled && lacksOnlyRoom(view, service))
       return withOutcome(step, 'the replicas that run have gone back, and stay so');
   }
-  // Going back would run a migration again.
+  // Do not go back to a program that has completed, because that would run a migration again.
   if (!keepsTasks && hasCompletedBefore(view, previousSpec))
     return !deployment.cancel?.stopsJobs && replicasOf(view, service).running > 0
       ? withOutcome(step, 'it runs to its end')
@@ -168,7 +168,7 @@ function rollBack(
   return { ...warned, state: 'running', text: `rolling back: ${step.text}`, failure: step.text };
 }
 
-/** The tasks that run stay, and no further one is replaced. */
+/** Pauses the rollout: the running tasks stay, and no further one is replaced. */
 function pause(transaction: Transaction, step: Step, service: Readonly<Service>, obstacle: string): Step {
   const { state, stage } = latestRollout(service);
   if (state === 'running' && stage === 'replacing')

@@ -162,7 +162,7 @@ export function successorsOf(
     .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
 }
 
-/** The successors that a removal can wait for, because they wait for no other service that takes a port or data. */
+/** The successors that a removal can safely wait for: they wait for no other service that takes a port or data. */
 export function independentAmong(
   view: ClusterView,
   { content }: Readonly<Deployment>,
@@ -208,7 +208,7 @@ export function routeHeirsOf(
   );
 }
 
-/** True until the giver is written. */
+/** True if the taker needs the giver's port or data, and the giver's step has not written it yet. */
 function handsOver(view: ClusterView, deployment: Readonly<Deployment>, giver: Step, taker: Step): boolean {
   return takesOver(changeOf(view, deployment, taker.name), changeOf(view, deployment, giver.name));
 }
@@ -280,7 +280,7 @@ export function rivalOf(
   const own = step.stage === 'services' ? specOf(step.name) : undefined;
   return (own ? rivalsOf(view, own) : []).find((rival) => {
     const { service, volume } = rival;
-    // If the order of a handover is impossible, only an exclusive volume stops it.
+    // If the step could not be ordered after the other writer, block it only for an exclusive volume.
     if (!rival.isExclusive && !step.after?.some(({ name }) => name === service.spec.Name)) return false;
     const planned = specOf(service.spec.Name);
     return planned === undefined ? kind === 'undo' : !writes(planned, volume);

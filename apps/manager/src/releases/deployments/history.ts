@@ -103,7 +103,7 @@ export function detachSnapshots(view: ClusterView, stack: string): Change[] {
   const history = historyOf(view, stack);
   const lastGood =
     history.findLast(({ kind, state }) => kind === 'deploy' && state === 'succeeded')?.number ?? 0;
-  // Removing the stack between the tries of a failed migration must not cost the data from before the first try.
+  // Mark the snapshot from before a failed migration's first try, so that it is kept even though the stack is removed.
   const unspoiled = snapshots.find(
     ({ takenBy = 0, precedesFailure }) => takenBy > lastGood || (precedesFailure && lastGood === 0),
   );
@@ -140,7 +140,7 @@ function worthKeeping(view: ClusterView, history: History, next: NewDeployment):
   const needed = [
     history.findLast(({ state }) => state === 'succeeded'),
     lastOtherSuccess(view, history, next),
-    // Without its record, a failed service would get the sites that are withheld from it.
+    // Keep a record that withholds sites, or its failed service would get them.
     ...history.filter(({ steps }) =>
       steps.some(({ objectId = '', withheldSites }) => {
         const service = withheldSites?.length && view.services.get(objectId);

@@ -8,7 +8,7 @@ import { needsAnotherTry } from './judge-service.js';
 
 type Plan = Pick<Deployment, 'kind' | 'content'>;
 
-/** A service that does not wait for the job is left alone, because the job may need it. */
+/** The services to stop for the job. One that does not wait for the job keeps running, because the job may need it. */
 export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
   if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
   const spec = specIn({ content }, job.name);
@@ -18,7 +18,7 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
   const own = steps.filter(({ stage }) => stage === 'services');
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
     (step): { step: Step; service: Readonly<Service> }[] => {
-      // Once a service has become this job, only the return of its old version can have that name.
+      // Skip the job itself once it is written: a service of that name can then only be the old version, rolled back.
       if (step.name === job.name && job.hasWritten) return [];
       const service = view.serviceByName(step.name);
       const next = specIn({ content }, step.name);

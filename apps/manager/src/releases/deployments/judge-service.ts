@@ -89,14 +89,14 @@ function judgeRollback(service: Readonly<Service>, cause: string): Verdict {
 
 function causeOf({ reason = 'it failed', failedTask }: Rollout): string {
   if (failedTask?.error === undefined) return reason;
-  // Swarm's wording has only the task's ID.
+  // Replace Swarm's wording, which has only the task's ID, with the task's error.
   return `${reason.replace(taskFailure(failedTask.id), 'a task failed')}: ${failedTask.error}`;
 }
 
 function progressOf(view: ClusterView, step: Step, service: Readonly<Service>, rollout: Rollout): Verdict {
   const { spec, updateStatus } = service;
   const { strategy, isManual } = rolloutSettings(spec);
-  // Without these labels, the rollout is about to go on by itself.
+  // Wait only while the labels ask for a manual promotion. Without them, the rollout is about to go on by itself.
   if (rolloutWaitOf(view, service)?.awaits === 'promotion' && strategy !== undefined && isManual)
     return { state: 'waiting', text: `waiting for "enxame rollout promote ${spec.Name}"` };
   if (updateStatus?.state === 'updating' && serviceLabels.rollout.strategy.isSetOn(spec))
@@ -180,7 +180,7 @@ export function hasNeverStarted(view: ClusterView, service: Readonly<Service>): 
   return !currentTasksOf(view, service).some(({ status }) => started.includes(status.state));
 }
 
-/** A paused update, a halted service, or a job that failed or lost its work is retried only if its spec is written again. */
+/** True for a paused update, a halted service, or a job that failed or lost its work. Only a new write retries those. */
 export function needsAnotherTry(view: ClusterView, service: Readonly<Service>): boolean {
   if (!runsOnce(view, service.spec))
     return service.updateStatus?.state.endsWith('paused') || isHalted(service);

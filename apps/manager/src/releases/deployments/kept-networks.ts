@@ -29,7 +29,7 @@ export function withOldNetworks(
   spec: ServiceSpec,
 ): ServiceSpec | undefined {
   const live = view.serviceByName(spec.Name)?.spec;
-  // A second update would run a program again, or need a second promotion.
+  // Skip services for which a second update would run a program again, or need a second promotion.
   if (
     live === undefined ||
     runsOnce(view, spec) ||
@@ -40,7 +40,7 @@ export function withOldNetworks(
   const isIn = (networks: ReturnType<typeof networksOf>) => (network: { Target?: string | undefined }) =>
     networks.some(({ Target }) => Target === network.Target);
   if (networksOf(live).every(isIn(networksOf(spec)))) return undefined;
-  // Only there can a caller reach both the old tasks and the new ones.
+  // The networks of both versions. Only on those can a caller reach both the old tasks and the new ones.
   const lasting = withNetworks(spec, networksOf(spec).filter(isIn(networksOf(live))));
   const stranded = content.services.flatMap(({ spec: next, after }) => {
     const caller = view.serviceByName(next.Name)?.spec;

@@ -51,7 +51,7 @@ export function awaitsDataNode(view: ClusterView, { id, spec }: Readonly<Service
   );
 }
 
-/** Each record of the stack's history has its own list. */
+/** Limits `dataNodes`, because every record in the stack's history stores its own list. */
 const recordedSlotsMax = 20;
 
 const isSameTemplate = (view: ClusterView, live: ServiceSpec, { TaskTemplate }: ServiceSpec): boolean =>
@@ -101,7 +101,7 @@ function homeOf(view: ClusterView, spec: ServiceSpec) {
   return { task, home, isOpen: takesTasks(home), isPath: path !== undefined };
 }
 
-/** Dropping a constraint replaces no task, so a replica that a failed deployment has moved needs a restart to return. */
+/** Forces a restart of a replica that a failed deployment has moved from its data. Dropping a constraint replaces no task. */
 export function withReturnToData(view: ClusterView, service: DeployedService): DeployedService {
   const [{ spec }, dataNode] = [service, soleNodeOf(service)];
   const { task, home, isOpen } = homeOf(view, spec) ?? {};
@@ -143,12 +143,13 @@ export function stayingNotes(view: ClusterView, service: DeployedService): strin
 const closedNote = (name: string, hostname: string): string =>
   `Service ${name} starts without the data of its anonymous volumes, because ${hostname} takes no tasks. To keep that data, make the node active first.`;
 
-/** A replica whose volumes are not pinned starts elsewhere with empty ones. The result must say so. */
+/** Warns if a replica has started on another node with empty volumes, which happens if they are not pinned. */
 export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Deployment>, step: Step): Step {
   const [service] = step.hasWritten && !step.isJob ? servicesOf(view, [step]) : [];
   const tasks = service?.spec.Mode?.Replicated ? view.tasksOfService(service.id) : [];
   const holders = tasks.filter(({ status }) => status.container?.hasAnonymousVolumes);
-  // The tasks alone may no longer show a move, as after their node has returned.
+  // Also use the nodes that the release recorded. The tasks may no longer show a move, as after their node has
+  // returned.
   const release = deployment.kind === 'undo' ? deployment : lastRelease(view, deployment.stack);
   const { dataNodes = {}, anonymousPaths: recorded } =
     release?.content.services.find(({ spec }) => spec.Name === step.name) ?? {};
@@ -196,7 +197,7 @@ export function withLeftDataWarning(view: ClusterView, deployment: Readonly<Depl
   return withWarnings(step, ...new Set(found));
 }
 
-/** No spec shows that the next image has its `VOLUME` elsewhere, as PostgreSQL 18 has after 17. */
+/** Warns if the next image has its `VOLUME` elsewhere, as PostgreSQL 18 has after 17. No spec shows that. */
 function unmountedWarnings(
   view: ClusterView,
   service: Readonly<Service>,

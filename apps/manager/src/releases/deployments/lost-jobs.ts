@@ -24,7 +24,7 @@ export const rerunNotes = (view: ClusterView, steps: readonly Step[]): string[] 
     return cause ? `Job ${name} runs again, because ${cause}.` : [];
   });
 
-/** The job may not be safe to repeat, so it is only named. */
+/** Names a job that does not run again although its service gets a new volume. It may not be safe to repeat. */
 export function newVolumeNotes(
   view: ClusterView,
   steps: readonly Step[],

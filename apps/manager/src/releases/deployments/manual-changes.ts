@@ -1,4 +1,4 @@
-/** Nobody reviews an automatic undo, so like a rollback it keeps the labels and replica counts that were set by hand. Pure. */
+/** Keeps the labels and replica counts that were set by hand through an automatic undo, which nobody reviews. Pure. */
 import { replicasMaxOf } from '#libs/compose/changes';
 import { serviceLabels, type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { withImage, withNewFields } from '#libs/orchestrator';
@@ -27,7 +27,7 @@ export function isOnlyRelabelled(
   );
 }
 
-/** A value was set by hand if none of the deployments has it. */
+/** Adds the labels and the replica count that were set by hand, which are the values that no deployment has. */
 export function withManualChanges(
   view: ClusterView,
   restored: ServiceSpec,

@@ -45,7 +45,8 @@ export function returnToOldMode(
   const risk = dataRisk(view, deployment, failed, old);
   if (risk !== undefined) return staying(risk);
 
-  // As in any automatic rollback, the version that ran needs no permission. One that may differ from it does.
+  // As in any automatic rollback, skip the permission check for the version that ran. A spec that may differ is
+  // checked.
   const isExact = fingerprintOf(old.spec) === step.fingerprint;
   const draft = new Transaction({ ...context, ...(isExact && { access: rootAccess() }), author: 'enxame' });
   draft.add(planRemoval(draft.context, failed));

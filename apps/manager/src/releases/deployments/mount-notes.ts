@@ -18,7 +18,7 @@ export function mountNotes(
     const { spec: wanted, anonymousPaths } = services.find(({ spec }) => spec.Name === name) ?? {};
     const [dropped, added] = [onlyIn(live?.spec, wanted), onlyIn(wanted, live?.spec)];
     const isAnonymous = (data: { kind: string }): boolean => data.kind === 'anonymous';
-    // Only the nodes know of an image's `VOLUME`.
+    // Ask the tasks too, because no spec shows an image's `VOLUME`.
     const hasAnonymous = live !== undefined && usesAnonymousVolumes(view, live.id);
     const named = (all: typeof added): typeof added =>
       all.filter((data) => !isAnonymous(data) && !replaced.includes(data.name));

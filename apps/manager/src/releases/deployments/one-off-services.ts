@@ -41,7 +41,7 @@ const mayRunOnce = (view: ClusterView, spec: ServiceSpec): boolean =>
 const neverRestarts = (view: ClusterView, spec: ServiceSpec): boolean =>
   !isJob(spec) && restartConditionOf(spec) === 'none' && !isScheduled(view, { spec });
 
-/** A server's broken version may exit with code 0 too, but is never proven. */
+/** Records whether the live version has completed. It must be proven, because a broken server may exit with 0 too. */
 export function completionOf(
   view: ClusterView,
   name: string,
@@ -79,7 +79,10 @@ export function withCompletions(
   );
 }
 
-/** For an undo. A program that exited later may be a server that once shut down cleanly, as it is if it runs again now. */
+/**
+ * For an undo: also marks programs that exited after their deployment, unless they run again now, like a server that
+ * once shut down cleanly.
+ */
 export function withLateCompletions(view: ClusterView, content: StackContent): StackContent {
   return marked(content, (spec) => {
     const live = view.serviceByName(spec.Name);
@@ -96,7 +99,7 @@ export function withLateCompletions(view: ClusterView, content: StackContent): S
   });
 }
 
-/** A program that was never seen to exit cannot be told from a server, so an undo's plan warns of those whose file says that they may. */
+/** Warns of programs that may exit and that an undo runs again. Without a recorded exit, they look like servers. */
 export function rerunWarnings(
   view: ClusterView,
   steps: readonly Step[],

@@ -50,7 +50,7 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
   const { Name, Labels = {}, Mode, TaskTemplate } = service.spec;
   const owners = Object.entries(Labels).filter(([name]) => name === stackLabel || name === tokenStackLabel);
   const { Image, Mounts = [] } = TaskTemplate.ContainerSpec!;
-  // The anonymous mounts tell later plans which data the service has.
+  // Keep the anonymous mounts, which tell later plans what data the service has.
   const anonymous = Mounts.filter(({ Type, Source }) => Type === 'volume' && !Source);
   const spec: ServiceSpec = {
     Name,
@@ -72,7 +72,7 @@ export function planParking(context: WriteContext, service: Readonly<Service>): 
       ...change,
       fields: {
         ...fields,
-        // The next step may need a port at once, as it could after a removal.
+        // Release the ports now, as a removal would, because the next step may need one.
         ...(service.endpoint && { endpoint: { ...service.endpoint, ports: [] } }),
         ...(Mode?.Global && { haltedRevisionId: fields.revisionId }),
       },

@@ -90,7 +90,7 @@ function* planPass(pass: Pass): Generator<void, Change[]> {
   if (data !== undefined && data.state !== 'done') return awaitData(input.view, deployment);
   const obstacle = obstacleOf(input, deployment);
   if (obstacle !== undefined) return awaitSuccessor(pass, obstacle);
-  // A restore has stopped services, so their state says nothing.
+  // Skip the starting state after a restore, which has stopped the services.
   const begun =
     begunAtMs === undefined && data?.action !== 'restore' ? withStartingState(input, deployment) : steps;
   if (begun === undefined) return [];
@@ -146,7 +146,7 @@ function advance(pass: Pass, stored: readonly Step[]): Result {
   return closedRoute ? awaitRoute(pass, steps, closedRoute) : { state: 'waiting', steps };
 }
 
-/** What is pruned may be all that still works, so the stack is judged before the pruning and after it. */
+/** Judges the stack before the pruning and after it, because a service that is pruned may be all that still works. */
 function finish(pass: Pass, judged: Step[]): Result {
   const { input, deployment, transaction } = pass;
   const { view } = input;
@@ -154,7 +154,7 @@ function finish(pass: Pass, judged: Step[]): Result {
   if (settled !== undefined) return { state: 'running', steps: settled };
   const isLast = judged.every(({ state }) => state === 'done');
   const isFirst = judged.every(({ stage, state }) => stage !== 'prune' || state === 'queued');
-  // What an undo removes may be the cause of the trouble, so that does not wait.
+  // An undo prunes without the first check, because what it removes may be the cause of the trouble.
   if (isLast || (isFirst && deployment.kind === 'deploy')) {
     const closedRoute = (isLast ? routeFailure : failureBeforePruning)(view, judged);
     if (closedRoute !== undefined) return awaitRoute(pass, judged, closedRoute);
@@ -261,7 +261,7 @@ function awaitSuccessor({ deployment, hasWaited }: Pass, { name, text, reason, w
   return [deployments.patch(deployment, { state: 'failed', reason, steps: ended })];
 }
 
-/** The failure and its undo are one transaction, so no other deployment can come between them. */
+/** Records the failure and starts its undo in one transaction, so that no other deployment can come between them. */
 function* withUndo(
   { deployment, transaction: { context } }: Pass,
   fields: Fields,

@@ -105,7 +105,7 @@ export function* planSubmission(
       ...removals.filter(({ kind }) => kind !== 'service'),
     ];
   };
-  // A token's policy adds labels, so only the admitted spec shows whether a service changes.
+  // Plan the steps again with the admitted specs: a token's policy adds labels, so only those show what changes.
   const services = yield* tryOut(transaction, 'deploy', yield* stepsFor(sent), sent);
   const steps = yield* stepsFor(services);
   yield;
@@ -212,7 +212,7 @@ function inheritedChanges(view: ClusterView, stack: string, service: string): Se
 function lastProven(view: ClusterView, stack: string, present: DeployedService): DeployedService {
   const service = view.serviceByName(present.spec.Name)!;
   if (runsOnce(view, service.spec) || latestRollout(service).state === 'untried') return present;
-  // A back end stays stable even if it is why its deployment failed.
+  // Prefer the last release's spec, because a back end counts as stable even if it made its deployment fail.
   const { content } = lastRelease(view, stack) ?? {};
   const released = content?.services.find(({ spec }) => spec.Name === present.spec.Name);
   const last = historyOf(view, stack).findLast(
@@ -241,12 +241,12 @@ function* recordExisting(
   const services = servicesOf(view, stack);
   const history = historyOf(view, stack);
   const isFirst = history.length === 0;
-  // An undo runs no job, so an earlier one that has failed does not matter to it.
+  // Ignore jobs after the first deployment: an undo runs none, so a failed one does not matter to it.
   const restored = services.filter(({ spec }) => isFirst || !runsOnce(view, spec));
   if (restored.length === 0 || history.some(isOpen)) return [];
   // Scaling makes no new version. But nobody reviews an automatic undo, so that must not revert a replica count either.
   const ignored = onFailure === 'rollback' ? ['force_update'] : ['force_update', 'replicas'];
-  // A mere label or replica count must not turn what a failed deployment has left into a state to return to.
+  // After a failure, ignore labels and replica counts too, so that they do not make its leftovers a target for an undo.
   if (history.at(-1)?.state !== 'succeeded') {
     ignored.push(...restored.flatMap(({ spec }) => plainLabelsOf(spec)).map(([name]) => `label ${name}`));
     if (restored.some((service) => isUnreleased(view, stack, service))) ignored.push('replicas');
@@ -256,7 +256,7 @@ function* recordExisting(
     changedByOthers(view, history, [each], ignored),
   )).flat();
   if (!isFirst && changed.length === 0) return [];
-  // Beside a canary, the proven version still serves.
+  // A service with a canary counts as up, because its proven version still serves.
   const isSettled = isFirst || history.at(-1)!.state === 'succeeded';
   const tested = restored.filter((service) => isSettled && isOnTrial(service) && stableVersion(service));
   if (

@@ -227,7 +227,7 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
   return { record, changes: transaction.changes, target, hasChanges };
 }
 
-/** An undo leaves out jobs and some services. What waited for one of those waits for its dependencies instead. */
+/** Reorders around the jobs and services that an undo leaves out: what waited for one waits for its dependencies instead. */
 function withOwnOrder(services: readonly DeployedService[], content: StackContent): DeployedService[] {
   const included = new Set(services.map(({ spec }) => spec.Name));
   return services.map((service) => {
@@ -242,7 +242,7 @@ function withOwnOrder(services: readonly DeployedService[], content: StackConten
   });
 }
 
-/** Changing a service's mode removes the service, and with it the anonymous volumes that a working version has filled. */
+/** Throws if a change of mode would remove a service, and with it the anonymous volumes that a working version has filled. */
 function requireKeptVolumes(
   view: ClusterView,
   steps: readonly Step[],
@@ -280,7 +280,7 @@ function unrecordedStateNotes({ number, unrecorded }: Readonly<Deployment>): str
       ];
 }
 
-/** A port that the cluster chose may have been released, and no record has its number. */
+/** Warns that a port which the cluster chose may change. It may have been released, and no record has its number. */
 function portNotes(view: ClusterView, services: readonly DeployedService[]): string[] {
   return services.flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name);
@@ -386,7 +386,7 @@ function restorePayloads(
   }
 }
 
-/** `docker stack rm` deletes the content of a stack's secrets and configs, and the history has only their names. */
+/** Throws if a needed secret or config is gone. `docker stack rm` deletes them, and the history has only their names. */
 function requirePayloads(view: ClusterView, { payloads, services }: StackContent): void {
   const used = services.flatMap(({ spec, hasCompleted, isUnproven }) => {
     const { Secrets = [], Configs = [] } = spec.TaskTemplate.ContainerSpec ?? {};
@@ -445,7 +445,7 @@ function withoutUnmetJobs(
   return withDependencies(spec, met);
 }
 
-/** A service that is created again would wait for ever for a dependency without which it had been running. */
+/** Drops dependencies on stopped services, because a service that is created again would wait for them forever. */
 function withoutStopped(view: ClusterView, spec: ServiceSpec, { services }: StackContent): ServiceSpec {
   const live = view.serviceByName(spec.Name);
   if ((live !== undefined && !isParked(live)) || replicasMaxOf(spec) === 0) return spec;
@@ -479,7 +479,7 @@ function releasedFromJobs(
   return content.services.flatMap(({ spec: { Name }, after }) => {
     const live = view.serviceByName(Name);
     if (live === undefined || runsOnce(view, live.spec)) return [];
-    // Writing the spec of an unfinished or failed update would spread that version to all replicas.
+    // Skip an unfinished or failed update, because writing its spec would spread that version to all replicas.
     const isProven = stableVersion(live)?.revisionId === live.revisionId;
     if (!isProven && latestRollout(live).state !== 'untried') return [];
     if (restored.some(({ spec }) => spec.Name === Name)) return [];

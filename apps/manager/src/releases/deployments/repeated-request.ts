@@ -115,7 +115,7 @@ function fieldDifferences(view: ClusterView, row: Row, recorded: ServiceSpec, se
           row.content.networks.find(({ id, spec }) => id === target || spec.Name === target) ??
           findNetwork(view, target)
         )?.spec.Name;
-  // The networks may have been removed since, and `completed` would refuse that.
+  // Leave the networks out here, because `completed` would refuse one that has been removed since.
   const { Networks: inner = [], ...template } = sent.TaskTemplate;
   const filled = completed(view, { ...sent, Networks: undefined, TaskTemplate: template });
   const networks = [recorded.TaskTemplate.Networks, inner.length > 0 ? inner : sent.Networks].map(

@@ -48,7 +48,7 @@ export function doubtAbout(
   // A service that has lost its schedule stays stopped, whatever its number of replicas.
   if (latestRollout(service).state === 'untried' && !tasksOf(view, service).some(isWanted)) return undefined;
   const { wanted, running, resting, failed, displaced } = replicasOf(view, service);
-  // What the autoscaler adds follows the load, and may be starting at any moment.
+  // Require only the autoscaler's minimum, because the replicas above it may be starting at any moment.
   const needed = Math.min(wanted, Math.max(1, scaleRangeOf(service.spec)?.min ?? wanted));
   const { maxFailureRatio } = updateRules(service.spec.UpdateConfig);
   const tolerated =
@@ -56,7 +56,7 @@ export function doubtAbout(
   return running + resting + tolerated < needed ? 'incomplete' : undefined;
 }
 
-/** A rollout without replicas is only untried, but a deployment that asked for replicas must not go on without any proof. */
+/** Fails the step if the service was scaled to 0 before its proof. Its rollout is then only untried, not failed. */
 export function failedIfStopped(view: ClusterView, { content }: Readonly<Deployment>, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   if (step.stage !== 'services' || step.state !== 'done' || step.isJob || service === undefined) return step;
@@ -79,7 +79,7 @@ export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): bo
   );
 }
 
-/** Replicas that are displaced, or whose failure is tolerated, fail no deployment, but its result must name them. */
+/** Warns of replicas that are displaced or whose failure is tolerated. They do not fail the deployment. */
 export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: number): Step {
   const service =
     step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;

@@ -67,7 +67,7 @@ export async function restoreSnapshot(run: DataRun, lock: HeldLock): Promise<voi
         return { data: stopping, changes: planHolds(now, { ...deployment, data: stopping }) };
       });
       while (hasTasksToStop(view(), run.read())) await sleep(pollMs, undefined, { signal });
-      // A container may have begun to use a volume, or a node may have failed, while the services stopped.
+      // Check again: a container may have begun to use a volume, or a node may have failed, while the services stopped.
       await requireReplaceable(run, staged, signal);
       requireServices(view(), run.read());
       await lock.stopTasks(staged);
@@ -146,7 +146,7 @@ async function requireReplaceable(
   for (const { volume, to } of parts) checkOnlyTasksUse(to, (await nodes.facts(to, volume, signal)).volume);
 }
 
-/** A user who removes the stack no longer wants its data replaced. After the first swap, only finishing makes it whole. */
+/** Throws if a user has removed a service, and so no longer wants the restore. After the first swap, it must finish. */
 function requireServices(view: ClusterView, { data, steps }: Readonly<Deployment>): void {
   if (data!.volumes.some(({ swapId }) => swapId !== undefined)) return;
   for (const { kind, action, name, objectId } of steps)
@@ -169,7 +169,7 @@ async function settle(run: DataRun, { copy: { volume }, to }: Place, signal: Abo
   // Once the staged data is gone, no swap is under way, and the node's answer is final.
   await run.nodes.discardCopy(to, volume, signal);
   const { volume: found } = await run.nodes.facts(to, volume, signal);
-  // On another node than the volume's, only the commit counts.
+  // If the volume is changing nodes, the swap counts only once the store has committed it.
   const isElsewhere = changesNode(partOn(run.view(), volume, to, { id: swapId }));
   if (isElsewhere || (found !== undefined && found.labels[swapLabel] !== swapId)) {
     await change(run, volume, { swapId: undefined });

@@ -3,7 +3,7 @@ import { stackLabel, type ClusterView, type Service } from '#libs/model';
 import { whyRestoreIsLost } from '../../data/standbys/lost-restores.js';
 import { historyOf, type Deployment } from './deployment-table.js';
 
-/** The undo that restored the data. A deployment that has succeeded since then has proven its versions on that data. */
+/** The undo that restored the data, unless a deployment has succeeded since and so proven its versions on that data. */
 function restoringUndo(view: ClusterView, stack: string): Readonly<Deployment> | undefined {
   const last = historyOf(view, stack).findLast(
     ({ state, data }) => state === 'succeeded' || (data?.action === 'restore' && data.state === 'done'),

@@ -15,13 +15,13 @@ export function withRerunWarning(view: ClusterView, step: Step): Step {
     'it exited with code 0 and, unlike in Compose, starts again each time. Set restart: "no" to run it once, or restart: always to confirm';
   if (service === undefined || service.spec.TaskTemplate.RestartPolicy || exitsOnPurpose(service.spec))
     return step;
-  // A program with a health check is a server, which has only been restarted.
+  // Skip a program with a health check: it is a server that has only been restarted.
   if (service.spec.TaskTemplate.ContainerSpec?.Healthcheck !== undefined) return step;
   if (isJob(service.spec) || isScheduled(view, service) || step.warnings?.includes(warning)) return step;
   return hasCompletedTask(view, service) ? withWarnings(step, warning) : step;
 }
 
-/** A job that goes down with its machine is retried if its restart policy says so. One on a node that is down may run on. */
+/** Warns if a job's run was cut short. Its restart policy may retry it, and on a node that is down it may still run. */
 export function withInterruptionWarning(view: ClusterView, step: Step): Step {
   const job = step.isJob && step.hasWritten ? view.services.get(step.objectId ?? '') : undefined;
   const cut = (job ? view.tasksOfService(job.id) : []).find(

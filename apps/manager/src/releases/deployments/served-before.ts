@@ -19,7 +19,7 @@ export function servedBefore(view: ClusterView, service: Readonly<Service>): Rev
   return last?.state === 'succeeded' ? previousRevisionId : undefined;
 }
 
-/** The version that failed may have become the stable one meanwhile. The one that returns takes that role back. */
+/** Makes the returning version the stable one again, because the failed version may have become stable meanwhile. */
 export function withStableVersion(change: Change, proven: RevisionId | undefined): Change {
   if (change.op !== 'patch' || change.table !== 'services') return change;
   const isReturn = proven !== undefined && change.fields.revisionId === proven;

@@ -83,7 +83,7 @@ export function writeService(
   const found = transaction.view.serviceByName(spec.Name);
   let live = found;
   if (live !== undefined && modeOf(live.spec) !== modeOf(spec)) {
-    // The deployment may still fail, so the volumes must outlast it. An undo's plan has a check of its own.
+    // Park the service to keep its volumes, because the deployment may still fail. An undo's plan has its own check.
     const keepsData =
       (kind === 'deploy' || swapsWithFormer(transaction.view, live, spec)) &&
       !isJob(live.spec) &&

@@ -29,7 +29,7 @@ import { replicasOf } from './replicas.js';
 import { refusal } from '../refusal.js';
 
 const isRouteLabel = (name: string): boolean => /^(enxame\.http(\.|$)|traefik\.)/.test(name);
-/** These say where the tasks listen, which may change with the version. */
+/** The labels that say where the tasks listen, which may change with the version. */
 const isTargetLabel = (name: string): boolean =>
   /^(enxame\.http\.(port|protocol)|traefik\.http\.services\..+\.server\.(port|scheme))$/.test(name);
 
@@ -81,7 +81,7 @@ export function sitesToWithhold(
   spec: ServiceSpec,
 ): Pick<Step, 'withheldSites'> {
   if (!Object.keys(spec.Labels ?? {}).some(isRouteLabel)) return {};
-  // The undo's target had left these with another service, because this one never ran.
+  // Keep withholding the sites that the undo's target left with another service because this one never ran.
   const { withheldSites } =
     historyOf(view, stack)
       .find(({ number }) => number === restores)
@@ -122,7 +122,7 @@ export function withOldSites(
   const servesAlready = ({ action, name }: Step): boolean => {
     const service = view.serviceByName(name);
     if (action !== 'keep' || service === undefined) return false;
-    // After a rollback, its latest rollout is no success.
+    // Check the stable version and the tasks, because after a rollback the latest rollout is no success.
     return (
       stableVersion(service) !== undefined &&
       replicasOf(view, service).running > 0 &&
@@ -132,7 +132,7 @@ export function withOldSites(
   const isUnready = (step: Step): boolean =>
     step.stage === 'services' &&
     (step.keepsSites === true || (step.state !== 'done' && !servesAlready(step)));
-  // The route that it takes stays with its old owner for now, so it would have neither.
+  // Also keep the old route while the new one is still with its old owner, or the service would have neither.
   const awaitsRoute = ({ name, state, keepsSites }: Step): boolean =>
     (state === 'queued' || keepsSites === true) &&
     (widensRoute(live, spec) || redirectsOldSite(live, spec)) &&

@@ -270,7 +270,8 @@ export function planDiscards(view: ClusterView, deployment: Readonly<Deployment>
   );
   const previous = snapshotFor(history, older, older.at(-1)?.dataOf ?? 0) ?? older.at(-1);
   const kept = wanted.length > 0 ? [needed, ...wanted.slice(0, snapshotsMax - 3)] : [previous];
-  // A release can go wrong after its success, and the attempts to fix it must not cost the data from before it.
+  // Also keep the snapshot from before the last release, which may go wrong later and be followed by attempts to fix
+  // it.
   const release = history.findLast(({ kind, state }) => kind === 'deploy' && state === 'succeeded');
   const beforeRelease =
     release && snapshotFor(history, older, lastOtherSuccess(view, history, release)?.number ?? 0);

@@ -55,7 +55,8 @@ function waitToMakeWay(progress: Progress, step: Step): Wait | undefined {
   if (successors.length === 0) return jobWait(view, step);
   const heir = routeHeirsOf(view, deployment, step, steps).find(({ state }) => state !== 'done');
   if (heir !== undefined) return forStep(heir.name);
-  // A removal cannot be rolled back, so the dependencies must be proven. A job stops its volume's owner only afterwards.
+  // Treat a creation as an update, so that its dependencies must be proven: a removal cannot be rolled back. Ignore a
+  // wait for a writer, because a job stops its volume's owner only afterwards.
   const waitOfSuccessor = (each: Step): Wait | undefined => {
     const wait = waitToChange(progress, {
       ...each,
@@ -159,7 +160,7 @@ const isStopping = (view: ClusterView, task: Readonly<Task>): boolean =>
   task.status.state === 'running' &&
   view.nodes.get(task.nodeId ?? '')?.status.state === 'ready';
 
-/** Removing a network cuts off the tasks that still finish their requests on it. */
+/** True if a stopping task is on the network. Removing the network would cut off the requests that it still finishes. */
 const hasStoppingMember = (view: ClusterView, network: Step, steps: readonly Step[]): boolean =>
   steps.some(({ objectId = '' }) =>
     view
@@ -170,7 +171,7 @@ const hasStoppingMember = (view: ClusterView, network: Step, steps: readonly Ste
       ),
   );
 
-/** A task that is stopping still finishes its requests, and needs its dependencies for them, also the indirect ones. */
+/** True if the task is stopping and depends on `needed`, directly or not. It needs that to finish its requests. */
 function isStoppingUser(view: ClusterView, task: Readonly<Task>, needed: string): boolean {
   const revision = view.revisions.get(task.revisionId);
   if (!revision || !isStopping(view, task)) return false;

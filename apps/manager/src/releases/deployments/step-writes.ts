@@ -135,7 +135,7 @@ function startService(transaction: Transaction, deployment: Readonly<Deployment>
   const { spec, warnings, rolloutId } = keeping ?? bridging ?? writeService(transaction, kind, service);
   const written = transaction.view.serviceByName(step.name)!;
   const isGap = hasGap(transaction.view, deployment, step, written);
-  // Only an update in place can ask a working predecessor where it listens.
+  // Wait for any port after a gap, except in an update in place, which can ask a working predecessor where it listens.
   const awaitsAnyPort =
     isGap &&
     (kind === 'undo' || step.action !== 'update') &&
@@ -183,7 +183,7 @@ function hasGap(
   return wasStopped || replacesOne || stopsFirst || downtimeOf(view, written) !== undefined;
 }
 
-/** A global service stops at once on the nodes that no longer qualify, so a mistyped constraint must not be written. */
+/** Throws if no node meets a running global service's new constraints, because all its tasks would stop at once. */
 function requireNode(view: ClusterView, live: Readonly<Service> | undefined, spec: ServiceSpec): void {
   if (live === undefined || spec.Mode?.Global === undefined) return;
   const { Constraints } = spec.TaskTemplate.Placement ?? {};
@@ -287,7 +287,7 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
   const object = view[`${kind}s`].get(id);
   const done: Step = { ...step, state: 'done', text: 'removed', hasWritten: true };
   if (object === undefined) return done;
-  // Pruning may wait for days for a promotion, and somebody may have deployed the service again meanwhile.
+  // Check the fingerprint: pruning may wait days for a promotion, and somebody may have deployed the service meanwhile.
   if (step.fingerprint !== undefined && step.fingerprint !== fingerprintOf(object.spec as ServiceSpec))
     throw new EnxameError('conflict', 'it was changed by somebody else');
   if (successorsOf(view, deployment, step, deployment.steps).length > 0)
@@ -321,7 +321,7 @@ function remove(transaction: Transaction, deployment: Readonly<Deployment>, step
   return done;
 }
 
-/** A secret or a port may have gone since the deployment began, and a service must not make way in vain. */
+/** Throws if a remaining step would be refused, as for a secret or port that has gone, so no service makes way in vain. */
 function requireRestAccepted(
   { context, view }: Transaction,
   { kind, steps, content }: Readonly<Deployment>,

@@ -73,7 +73,8 @@ export class SuccessorImages {
       await ask('image', limits.startMs);
       return undefined;
     } catch (error) {
-      // A task runs a local image if the registry fails. A node that is silent proves nothing.
+      // Report the error only if the node lacks the image, because a task falls back to a local one. Silence proves
+      // nothing.
       return (await ask('has-image', answerMs).catch(() => true)) ? undefined : describeError(error);
     }
   }
@@ -113,13 +114,13 @@ export function obstacleOf(
   return obstacles.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
 
-/** After an undo that failed half way, such a service fits nowhere until the next undo has restored its volume. */
+/** True if the service mounts a volume that an undo left half restored. It fits nowhere until the next undo restores it. */
 const awaitsRestore = (view: ClusterView, { data }: Plan, spec: ServiceSpec): boolean =>
   mountedDataOf(spec).some(
     ({ name }) => isLostVolume(view, name) && data?.volumes.some((each) => each.name === name),
   );
 
-/** For the plan of an undo, whose client checks the images. */
+/** Throws if an undo would stop a service for one that fits on no node. The client checks the images. */
 export function requireRoom(input: FitInput, undo: Plan): void {
   const { service, stopped, fit } =
     fitsOf(input, undo).find(
@@ -129,7 +130,7 @@ export function requireRoom(input: FitInput, undo: Plan): void {
     throw refusal(`the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`);
 }
 
-/** For the same plan. The old tasks of a service that does not fit stay. */
+/** Notes the services of an undo that do not fit. Their old tasks stay. */
 export function misfitNotes(input: FitInput, undo: Plan): string[] {
   const { steps, content } = undo;
   const changed = changedServices(steps);
@@ -173,11 +174,11 @@ function fitsOf(input: FitInput, plan: Plan) {
   });
 }
 
-/** Published ports change at once, also for the old tasks. */
+/** True if the change drops a published port. That takes effect at once, also for the old tasks. */
 const losesPort = ({ before, after }: Record<'before' | 'after', ServiceSpec | undefined>): boolean =>
   publishedPortsOf(before).some((port) => !publishedPortsOf(after).includes(port));
 
-/** A task that waits for its node would serve again by itself, unlike one that a deployment has removed. */
+/** Includes a task that waits for a node: it would serve again by itself, unlike one that a deployment has removed. */
 const servesOrMoves = (task: Readonly<Task>): boolean =>
   runs(task) || (task.cause === 'drain' && isLive(task));
 

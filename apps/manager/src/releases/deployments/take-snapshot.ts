@@ -17,7 +17,7 @@ type Snapshot = Draft<StackSnapshot>;
 
 export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<void> {
   const { view, nodes, write } = run;
-  // The copies of an interrupted attempt may take the room that this one needs.
+  // Remove the copies of an interrupted attempt first, because they may take the room that this one needs.
   const interrupted = stackSnapshots.rows(view()).get(run.read().data!.snapshotId ?? '');
   if (interrupted !== undefined)
     await removeCopies(view(), nodes, interrupted, signal).catch(() => undefined);
@@ -58,7 +58,7 @@ export async function takeSnapshot(run: DataRun, { signal }: HeldLock): Promise<
       now,
       copies.map(({ node }) => node),
     ).filter((node) => toFree(node) > 0);
-    // Clients show a volume's text at once, but the notes only when the deployment has ended.
+    // Put the warning in the volume's text too. Clients show that at once, but the notes only at the deployment's end.
     const volumes = copies.map(({ volume: name, sizeBytes, node }) => ({
       name,
       text: `snapshot taken (${formatBytes(sizeBytes)} on ${node.hostname})${toFree(node) > 0 ? `, but there is no room to restore it until you free ${formatBytes(toFree(node))}` : ''}`,

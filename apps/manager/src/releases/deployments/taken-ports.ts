@@ -1,4 +1,4 @@
-/** A port that a deployment has handed to another service must not keep a failed version running. Pure. */
+/** Handles ports that pass between services, so that a taken port never prevents a failed version's rollback. Pure. */
 import { type ClusterView, type Service, type ServiceSpec } from '#libs/model';
 import { findPortConflict } from '#libs/network';
 import { type Step } from './deployment-table.js';

@@ -74,10 +74,7 @@ export function withRecordedImage(
     : { ...service, spec: withImage(spec, image) };
 }
 
-/**
- * Names the services whose image is unknown, as when they had no task. The CLI recognizes the note by its first words,
- * and then does not say that the stack is back.
- */
+/** Names the services whose image is unknown, as when they had no task. */
 export function digestNotes(
   view: ClusterView,
   target: Readonly<Deployment>,

@@ -1,4 +1,4 @@
-/** A new image, such as a database's, may convert its files. Running the old one on them is the user's decision. Pure. */
+/** Detects that a new image may have converted its files, as a database's can. Only the user may then go back. Pure. */
 import {
   failedAtStart,
   failureOf,

@@ -82,7 +82,7 @@ export class PreviewPoliciesController {
     await this.store.propose([previewPolicies.delete(project, policy.version)]);
   }
 
-  /** A preview would take over, and later remove, whatever has its prefix. */
+  /** Throws if any object has the prefix, because a preview would take it over and later remove it. */
   async #requireUnused(view: ClusterView, prefix: string): Promise<void> {
     const up = [...view.nodes.all()].filter(({ status }) => status.state !== 'down');
     const volumes = await Promise.all(

@@ -91,7 +91,7 @@ function* foreignObjectsOf(
     for (const each of names)
       if (!owns(preview, each))
         yield `the ${noun} ${each}, which is not its own. Its names begin with ${id}_, so they cannot be fixed or external`;
-  // A service without a network is on the ingress network, beside other stacks.
+  // Require a network, because a service without one joins the ingress network, beside other stacks.
   if (networks.length === 0) yield 'a service without a network';
   for (const network of networks) {
     if (!network.Internal && !terms.allows.includes('outgoing'))
@@ -110,11 +110,11 @@ const usesData = (spec: ServiceSpec): boolean =>
   !isScrub(spec) &&
   spec.TaskTemplate.ContainerSpec?.Mounts?.some(({ Type, Source }) => Type === 'volume' && Source) === true;
 
-/** Such a scrub is left as it is, because another run would write to the files of a running database. */
+/** True for a scrub that has completed. It stays as it is, because another run would write to a running database's files. */
 export const isDoneScrub = (view: ClusterView, { id, spec }: Readonly<Service>): boolean =>
   isScrub(spec) && view.tasksOfService(id).some(({ status }) => status.state === 'complete');
 
-/** The label `enxame.depends-on` then holds the service's tasks until the scrub has succeeded. */
+/** Throws unless every service with data depends on the scrubs. `enxame.depends-on` then holds its tasks until they succeed. */
 function requireScrubFirst(view: ClusterView, preview: Readonly<Preview>, spec: ServiceSpec): void {
   const services = [...view.services.all()].filter((each) => owns(preview, each.spec.Name));
   const scrubs = services.filter((each) => isScrub(each.spec));

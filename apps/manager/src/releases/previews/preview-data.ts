@@ -11,7 +11,7 @@ export interface VolumeCopy {
   volume: string;
 }
 
-/** The branch only chooses among the volumes that the source's services mount, and have not excluded. */
+/** Returns the volumes to copy. The branch can choose only those that the source's services mount and have not excluded. */
 export function copiesOf(
   view: ClusterView,
   { id, terms, volumes }: Pick<Preview, 'id' | 'terms' | 'volumes'>,
@@ -79,7 +79,7 @@ export const releaseOf = (view: ClusterView, { id }: Readonly<Preview>): Deploye
 
 export function releaseRequest(release: readonly DeployedService[]): DeploymentRequestDto {
   const services = release.map(({ spec, after, auth }) => ({
-    // A service that was asleep must show that it works on the new data.
+    // Wake an autoscaled service, because it must show that it works on the new data.
     spec: settingsOf(spec).scale.range ? { ...spec, Mode: { Replicated: { Replicas: 1 } } } : spec,
     after: after.flatMap(({ name, isRequired }) =>
       release.some((each) => each.spec.Name === name) ? { service: name, required: isRequired } : [],

@@ -12,7 +12,7 @@ import { deployments } from '../deployments/deployment-table.js';
 import { owns, previews, type Preview } from './preview-tables.js';
 import { PreviewWork, type WorkParts } from './preview-work.js';
 
-/** Leaves time for the builds before the first deployment. */
+/** A preview without services ends after this long, which leaves time for the builds before its first deployment. */
 const unusedMsMax = 3_600_000;
 const restMs = 1_000;
 

@@ -201,7 +201,7 @@ export class PreviewWork {
         (await inTimeSlices(planSubmission(context, preview.id, scrubRequest(preview, copies)))).changes,
     );
     await this.#until(() => !isOpen(deployment() ?? { state: 'failed' }));
-    // The reason may quote the scrub's output, which the preview's token must not see.
+    // Leave out the reason, because it may quote the scrub's output, which the preview's token must not see.
     if (deployment()?.state !== 'succeeded')
       throw new Error(
         `the scrub has failed. An admin can see why with "enxame stack status ${preview.id}" and "docker service logs ${scrubNameOf(preview)}"`,

@@ -155,7 +155,7 @@ export class PreviewsController {
         `previews of ${project} are not enabled. An admin can run: enxame preview enable ${project} --domain DOMAIN`,
       );
     const { previewsMax, terms } = policy;
-    // One that only waits for a lost node must not keep out the others.
+    // Do not count a preview whose removal only waits for a lost node, so that it does not block new ones.
     const others = previews
       .where(view, 'project', project)
       .filter(({ state, awaitsNode }) => !(state === 'removing' && awaitsNode));
@@ -165,7 +165,7 @@ export class PreviewsController {
         `${project} may have ${previewsMax} previews, and has ${others.map((each) => each.name).join(', ')}. Remove one with "enxame preview rm"`,
       );
     return [
-      // Of two requests at once, the second must count again.
+      // This patch makes the second of two concurrent requests conflict, and so count the previews again.
       previewPolicies.patch(policy, { previewsMax }),
       previews.put({
         id: previewStackOf(project, name),

@@ -27,7 +27,7 @@ const storeEveryMs = 5_000;
 
 export function releaseOf(view: ClusterView, service: Readonly<Service>): Release | undefined {
   const deployment = deployments.find(view, 'open', service.spec.Labels?.[stackLabel] ?? '');
-  // A canary's two sides have counts of their own.
+  // Do not count a canary's requests here, because its two sides have their own counts.
   if (deployment?.state === 'running')
     return { id: deployment.id, counts: !service.rollout && countsRequests(deployment, service) };
   if (isJudgedByRequests(service)) return { id: latestRollout(service).id, counts: true };

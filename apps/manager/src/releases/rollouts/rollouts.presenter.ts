@@ -83,7 +83,7 @@ export function presentRecord(view: ClusterView, rollout: Readonly<Rollout>): Ro
   };
 }
 
-/** Older clients wait forever on an unknown state, so every outcome maps to a state that they know. */
+/** Maps every outcome to a state that clients of the previous release know, because they wait forever on any other. */
 function stateOf(
   { updateStatus, rollout }: Readonly<Service>,
   { state: outcome, stage, reason, message: wait }: Readonly<Rollout>,

@@ -35,7 +35,7 @@ export function scheduleNotes(view: ClusterView, service: Readonly<Service>, now
   const pause = cronPauses.rows(view).get(service.id);
   if (last?.state === 'failed')
     notes.push({
-      // A paused job needs no reminders: the user who paused it already knows.
+      // Do not report a paused job as failing, because the user who paused it already knows.
       kind: failures > 1 && pause === undefined ? 'failing' : 'failed',
       text: `Run ${last.number} failed: ${last.reason}${failures > 1 ? describeStreak(runs, failures, nowMs) : ''}`,
       fixes: [cron('See the earlier runs', 'history'), cron('Run the service again now', 'run --wait')],

@@ -168,7 +168,7 @@ function seatsOf(view: ClusterView, service: Readonly<Service>): Seat[] {
   if (isGlobal(service)) return globalNodes(view, service).map((nodeId) => ({ slot: 0, nodeId }));
   const first = service.spec.Mode?.ReplicatedJob === undefined ? 1 : 0;
   const count = countOf(view, service);
-  // Scaling down can leave any slots, and their anonymous volumes decide where the next tasks go.
+  // Reuse the existing slots: scaling down can leave any numbers, and their anonymous volumes decide the next nodes.
   const taken =
     first === 0 ? [] : view.tasksOfService(service.id).filter((task) => isWanted(task) && task.slot > 0);
   const slots = new Set(taken.map(({ slot }) => slot).sort((a, b) => a - b));

@@ -109,10 +109,10 @@ export function planNodeChange(
   ]
     .flat()
     .map((each): Warning => (typeof each === 'string' ? { text: each } : each));
-  // A sleeping or scheduled service has no task that could be seen to find no node.
+  // Check the constraints of sleeping and scheduled services directly, because they have no task to place.
   for (const service of view.services.all()) {
     if (!startsItself(view, service) || (byService.has(service) && !isScheduled(view, service))) continue;
-    // A node that is drained already counts too, because its removal asks for this plan.
+    // For a drain, ignore the present availability, because the removal of a drained node asks for this plan too.
     const wasPossible =
       spec.Availability === 'drain' ? meetsConstraints(node, service) : admits(node, service);
     const takesOver = (other: Readonly<Node>): boolean =>
