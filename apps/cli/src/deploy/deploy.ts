@@ -10,11 +10,8 @@ import {
   mayChange,
   planStack,
   unexpectedWarnings,
-  type ClusterState,
-  type DataPlan,
-  type Plan,
-  type Stack,
 } from '#libs/compose';
+import type { ClusterState, DataPlan, Plan, Stack } from '#libs/compose';
 import { apiClient } from '../api.js';
 import { currentEndpoint } from '../endpoint/endpoint.js';
 import { askWhetherToGoOn } from '../machines/prompts.js';

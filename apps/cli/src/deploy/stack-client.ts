@@ -1,15 +1,7 @@
 /** Reads one stack through the Docker API, for its plan. */
 import type { ApiClient, Operations } from '#libs/api-client';
-import {
-  stackLabel,
-  type ClusterState,
-  type LiveNetwork,
-  type LivePayload,
-  type LiveService,
-  type LiveTask,
-  type PayloadKind,
-  type Stack,
-} from '#libs/compose';
+import { stackLabel, type PayloadKind, type Stack } from '#libs/compose';
+import type { ClusterState, LiveNetwork, LivePayload, LiveService, LiveTask } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
 import { isCommandRun } from '#libs/model';
 

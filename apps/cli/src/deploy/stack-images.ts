@@ -1,19 +1,7 @@
 /** Finds the digests of a stack's images, and builds those that have sources. */
 import { ApiError, jsonLines, type ApiClient } from '#libs/api-client';
-import {
-  ComposeError,
-  imageNameOf,
-  pinnedImageOf,
-  planStack,
-  runsSameImage,
-  type Build,
-  type ClusterState,
-  type Images,
-  type Plan,
-  type ResolvedImage,
-  type Stack,
-  type Warning,
-} from '#libs/compose';
+import { ComposeError, imageNameOf, pinnedImageOf, planStack, runsSameImage } from '#libs/compose';
+import type { Build, ClusterState, Images, Plan, ResolvedImage, Stack, Warning } from '#libs/compose';
 import { forEachLimited } from '#libs/concurrency';
 import { formatBytes } from '#libs/model';
 import { createHash } from 'node:crypto';

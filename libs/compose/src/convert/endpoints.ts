@@ -1,14 +1,6 @@
 /** A service's networks and published ports. */
-import {
-  bindingKey,
-  bridgeNetwork,
-  formatBindings,
-  hostNetwork,
-  serviceLabels,
-  type EndpointSpec,
-  type NetworkAttachmentConfig,
-  type PortConfig,
-} from '#libs/model';
+import { bindingKey, bridgeNetwork, formatBindings, hostNetwork, serviceLabels } from '#libs/model';
+import type { EndpointSpec, NetworkAttachmentConfig, PortConfig } from '#libs/model';
 import { portRange, portsMax } from '../load/short-syntax.js';
 import { byText, compact, unlessEmpty, type Field } from './field.js';
 import { namespaceOf } from './host-config.js';

@@ -6,9 +6,8 @@ import {
   previewUser,
   serviceLabels,
   settingsOf,
-  type PreviewRules,
-  type ServiceSpec,
 } from '#libs/model';
+import type { PreviewRules, ServiceSpec } from '#libs/model';
 import { hash } from 'node:crypto';
 import { ComposeError, type Warning } from '../contract.js';
 import type { Field } from './field.js';

@@ -13,15 +13,8 @@ import { createHash } from 'node:crypto';
 import type { Project } from '../load/project.js';
 import { quoted } from '../load/value.js';
 import { compact, unlessEmpty, type Field } from './field.js';
-import {
-  stackLabel,
-  type OutputOf,
-  type PayloadKind,
-  type ResourceKind,
-  type Stack,
-  type StackNetwork,
-  type StackPayload,
-} from './stack.js';
+import { stackLabel, type OutputOf, type PayloadKind, type ResourceKind, type Stack } from './stack.js';
+import type { StackNetwork, StackPayload } from './stack.js';
 import { splitWords } from '../load/short-syntax.js';
 import { withoutForeignTemplates } from './templates.js';
 

@@ -1,17 +1,8 @@
 /** Rewrites every short form in a valid document to its long form, so that merging and conversion see one shape. */
 import { ComposeError } from '../contract.js';
 import { parseMount, parsePorts, portsMax, splitWords } from './short-syntax.js';
-import {
-  childOf,
-  entriesOf,
-  itemsOf,
-  mapChildren,
-  textOf,
-  valueOf,
-  withChild,
-  type Origin,
-  type Value,
-} from './value.js';
+import { childOf, entriesOf, itemsOf, mapChildren, textOf, valueOf, withChild } from './value.js';
+import type { Origin, Value } from './value.js';
 
 type Rewrite = (value: Value) => Value;
 

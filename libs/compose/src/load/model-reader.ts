@@ -7,17 +7,8 @@ import { longForm } from './long-form.js';
 import { merge } from './merge.js';
 import type { SourceFiles } from './source-files.js';
 import { validateDocument } from './validation.js';
-import {
-  childOf,
-  entriesOf,
-  itemsOf,
-  mapChildren,
-  plainOf,
-  quoted,
-  textOf,
-  withChild,
-  type Value,
-} from './value.js';
+import { childOf, entriesOf, itemsOf, mapChildren, plainOf, quoted, textOf, withChild } from './value.js';
+import type { Value } from './value.js';
 import { parseYaml } from './yaml-documents.js';
 
 const filesMax = 200;

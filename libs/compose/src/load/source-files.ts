@@ -1,13 +1,7 @@
 /** Reads the files of one project within limits, and collects the warnings about them. */
 import { relative } from 'node:path';
-import {
-  ComposeError,
-  type Environment,
-  type FileFacts,
-  type Position,
-  type ProjectFiles,
-  type Warning,
-} from '../contract.js';
+import { ComposeError } from '../contract.js';
+import type { Environment, FileFacts, Position, ProjectFiles, Warning } from '../contract.js';
 import type { Variables } from './interpolation.js';
 import { expandedBytesMax } from './yaml-documents.js';
 

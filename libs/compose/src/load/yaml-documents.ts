@@ -1,16 +1,6 @@
 /** Parses YAML into values with positions. Scalars are read as Docker's tools read them, which is not quite YAML 1.2. */
-import {
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  parseAllDocuments,
-  type Document,
-  type ParsedNode,
-  type YAMLError,
-  type YAMLMap,
-} from 'yaml';
+import { isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
+import type { Document, ParsedNode, YAMLError, YAMLMap } from 'yaml';
 import { ComposeError } from '../contract.js';
 import { parseLeniently } from './lenient-yaml.js';
 import { plainScalar } from './scalars.js';

@@ -1,41 +1,24 @@
 /** Compares a stack with the cluster. The same plan feeds `--dry-run`, the question to the user and the deployment. */
 import {
-  bridgeNetwork,
   formerName,
+  parkedLabel,
   hookNameOf,
+  bridgeNetwork,
   hostNetwork,
   isJob,
-  parkedLabel,
   plainVolumeLabel,
   routeSecretsOf,
   serviceLabels,
-  type ContainerSpec,
-  type Mount,
-  type NetworkSpec,
-  type ServiceSpec,
 } from '#libs/model';
+import { type ContainerSpec, type Mount, type NetworkSpec, type ServiceSpec } from '#libs/model';
 import { isDeepStrictEqual } from 'node:util';
 import { ComposeError, type Warning } from '../contract.js';
 import { compact } from '../convert/field.js';
-import {
-  imageLabel,
-  stackLabel,
-  type PayloadKind,
-  type ResourceKind,
-  type Stack,
-  type StackPayload,
-} from '../convert/stack.js';
+import { imageLabel, stackLabel, type PayloadKind, type ResourceKind, type Stack } from '../convert/stack.js';
+import type { StackPayload } from '../convert/stack.js';
 import { publishedPortsOf } from './changes.js';
-import {
-  hasFailed,
-  isActive,
-  isRunComplete,
-  tasksOfRun,
-  type ClusterState,
-  type LiveNetwork,
-  type LivePayload,
-  type LiveService,
-} from './cluster.js';
+import { hasFailed, isActive, isRunComplete, tasksOfRun } from './cluster.js';
+import type { ClusterState, LiveNetwork, LivePayload, LiveService } from './cluster.js';
 import { isBackedUp } from './consequences.js';
 import {
   claimsVolume,

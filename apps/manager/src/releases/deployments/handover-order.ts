@@ -22,15 +22,9 @@ import {
   writtenOnlyBy,
   type Rival,
 } from '../../objects/services/exclusive-volumes.js';
-import {
-  changeOf,
-  specIn,
-  type Dependency,
-  type DeployedService,
-  type Deployment,
-  type Step,
-} from './deployment-table.js';
+import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
+import { changeOf, specIn } from './deployment-table.js';
 import { refusal } from '../refusal.js';
 
 /** The pairs in which `second` may write to a volume only once `first` has been updated. */
