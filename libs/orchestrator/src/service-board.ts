@@ -241,7 +241,7 @@ export class ServiceBoard {
     return node?.status.state === 'ready' && !this.allowsNode(node);
   }
 
-  /** Another service's label may be what keeps the task. */
+  /** Has the service planned in every pass, because another service's label may be what keeps the task. */
   #staysForHandover(task: Readonly<Task>): boolean {
     const stays = awaitsHandover(this.input.view, task);
     this.waitsForOtherService ||= stays;
@@ -426,6 +426,12 @@ export class ServiceBoard {
 
   wakeAt(atMs: number): void {
     if (this.#wakeAtMs === undefined || atMs < this.#wakeAtMs) this.#wakeAtMs = atMs;
+  }
+
+  /** True once the time has come. Until then, arranges for the service to be planned again at that time. */
+  hasReached(atMs: number): boolean {
+    if (atMs > this.input.nowMs) this.wakeAt(atMs);
+    return atMs <= this.input.nowMs;
   }
 
   task(id: TaskId, slot: Slot): Readonly<Task> | undefined {

@@ -11,11 +11,11 @@ type Summary = Operations['listServices']['response']['items'][number];
 export const requestsAtOnce = 4;
 
 export class StackClient {
-  readonly api: ApiClient;
+  readonly #api: ApiClient;
   readonly #stack: Stack;
 
   constructor(api: ApiClient, stack: Stack) {
-    this.api = api;
+    this.#api = api;
     this.#stack = stack;
   }
 
@@ -67,18 +67,21 @@ export class StackClient {
       else if (kind === 'config') live.isOutdated = spec.Data !== live.Spec.Data;
       else
         live.isOutdated = (
-          await this.api.call('compareSecret', { params: { name: live.ID }, body: { data: spec.Data } })
+          await this.#api.call('compareSecret', { params: { name: live.ID }, body: { data: spec.Data } })
         ).changed;
     });
     return payloads;
   }
 
-  /** Only the cluster knows which services it has stopped, and whether it reads swarm-cronjob's labels. */
+  /**
+   * Reads which services are stopped or scheduled. Only the cluster knows that, and whether it reads swarm-cronjob's
+   * labels.
+   */
   async #readSummaries(): Promise<Map<string, Summary>> {
     const summaries = new Map<string, Summary>();
     let after: string | undefined;
     do {
-      const page = await this.api.call('listServices', { query: { stack: this.#stack.name, after } });
+      const page = await this.#api.call('listServices', { query: { stack: this.#stack.name, after } });
       for (const summary of page.items) summaries.set(summary.id, summary);
       after = page.next;
     } while (after !== undefined);
@@ -91,6 +94,6 @@ export class StackClient {
 
   #list<T>(noun: string, filters: Record<string, string[]>): Promise<T[]> {
     const status = noun === 'services' || undefined;
-    return this.api.json<T[]>('GET', `/${noun}`, { query: { filters: JSON.stringify(filters), status } });
+    return this.#api.json<T[]>('GET', `/${noun}`, { query: { filters: JSON.stringify(filters), status } });
   }
 }

@@ -47,8 +47,6 @@ export interface Plan {
   departed: ServiceSpec[];
   /** Stopped services that keep the anonymous volumes of another mode. The deployment's success removes them. */
   formerModes: string[];
-  /** The cluster's networks by their IDs, which is how live specs name them. */
-  networkNames: Names['networks'];
   data: DataPlan[];
   warnings: Warning[];
 }
@@ -138,7 +136,6 @@ export function planStack(stack: Stack, cluster: ClusterState, images: Images): 
       .filter((name) =>
         cluster.services.some(({ Spec }) => Spec.Name === name && Spec.Labels?.[parkedLabel]),
       ),
-    networkNames: names.networks,
     data: planData(planned, departed, cluster),
     warnings: portWarnings,
   };
@@ -331,7 +328,7 @@ function leftoversOf(stack: Stack, planned: readonly ServicePlan[], cluster: Clu
 }
 
 /** Whether a service is unchanged, ignoring its status and the autoscaler's changes. */
-export function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
+function isSameService(before: LiveService | undefined, after: LiveService | undefined): boolean {
   const essence = (live: LiveService | undefined): unknown =>
     live && [
       live.ID,

@@ -5,7 +5,6 @@
 import {
   canScaleToZero,
   isJob,
-  shownTaskSpec,
   type RevisionId,
   type Rollout,
   type Service,
@@ -15,7 +14,7 @@ import {
   type UpdateConfig,
 } from '#libs/model';
 import { updateRules, type UpdateRules } from '../policy.js';
-import { canonical, unconstrained } from '../template.js';
+import { templateText, unconstrained } from '../template.js';
 import { movesPorts } from './moved-ports.js';
 import { rolloutSettings } from './settings.js';
 import { dockerStatusOf } from './status.js';
@@ -78,8 +77,7 @@ export function isPausedRescue(service: Readonly<Service>): boolean {
   return isRescue(service) && isProven(service) && latestRollout(service).stage === 'paused';
 }
 
-const programOf = ({ TaskTemplate }: ServiceSpec): string =>
-  canonical(shownTaskSpec(unconstrained(TaskTemplate)));
+const programOf = ({ TaskTemplate }: ServiceSpec): string => templateText(unconstrained(TaskTemplate));
 
 /** True if the latest rollout is for a change that replaces no task, such as that of a label. */
 export function keepsTasks(service: Readonly<Service>): boolean {
@@ -152,7 +150,7 @@ export function appended(
     service.rollouts && amended(service, { ...ending, endedAtMs: rollout.startedAtMs }).rollouts;
   const last = earlier?.at(-1);
   const id = `${service.id}.${Number(last?.id.split('.').at(-1) ?? 0) + 1}`;
-  // Until a rollout succeeds, the tasks do not show what the working version served.
+  // Carry the served ports over until a rollout succeeds, because until then the tasks do not show them.
   const inherited = last?.servedPorts && last.state !== 'succeeded' && { servedPorts: last.servedPorts };
   const next: Rollout = { state: 'running', stage: 'watching', ...inherited, ...rollout, id };
   return fieldsOf(service, [...(earlier ?? []), next].slice(-recordsMax));

@@ -54,10 +54,7 @@ function isBusy(board: ServiceBoard, task: Readonly<Task>, { delayMs }: UpdateRu
   if (!takesTurn(board, task)) return board.isCurrent(task) && isUnderWay(board, task);
   if (!endedByItself(task)) return isWanted(task) && !hasRunFor(board, task, delayMs);
   // A crash does not cut the delay short, or a bad version would spread faster than a good one.
-  const endMs = startedAtMsOf(board, task) + delayMs;
-  if (delayMs === 0 || endMs <= board.input.nowMs) return false;
-  board.wakeAt(endMs);
-  return true;
+  return delayMs !== 0 && !board.hasReached(startedAtMsOf(board, task) + delayMs);
 }
 
 /**
@@ -75,7 +72,7 @@ export function replaceSlots(board: ServiceBoard, rules: UpdateRules, isInDoubt:
   const dirty = dirtySlots(board).filter((slot) => !isWakingStableVersion(board, slot));
   if (dirty.length === 0) return;
   const serves = (slot: Slot) => slot.tasks.some((task) => isWanted(task) && board.isRunning(task));
-  // A replica without a node must not keep the others on the version that a rollback leaves.
+  // In a rollback, do not count a replica without a node, or it would keep the others on the version being left.
   const goesBack = latestRollout(board.service).kind === 'rollback';
   const counted = board
     .tasks()
@@ -115,12 +112,12 @@ function beginSlot(board: ServiceBoard, slot: Slot, { order }: UpdateRules): voi
   const awaited = serving === undefined ? stopping : stopsFirst ? serving : undefined;
   const successor = board.create({
     slot: example.slot,
-    ...(board.isGlobal && example.nodeId !== undefined ? { nodeId: example.nodeId } : {}),
+    nodeId: board.isGlobal ? example.nodeId : undefined,
     cause: 'update',
     revisionId: board.service.revisionId,
-    ...(awaited === undefined ? {} : { startGate: { afterTask: awaited.id } }),
+    startGate: awaited && { afterTask: awaited.id },
   });
-  // Before a rollback the data may have been set back, and the version that it leaves must not start on that.
+  // Keep no restarting task in a rollback: the data may have been set back, and the newer version must not start on it.
   const mayRestart = !mustFollow(board, successor) && latestRollout(board.service).kind !== 'rollback';
   const kept =
     serving ?? outgoing.findLast((task) => mayRestart && task.cause === 'restart' && isStandIn(board, task));

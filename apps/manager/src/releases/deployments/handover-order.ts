@@ -25,6 +25,7 @@ import {
 import type { DeployedService, Dependency, Deployment, Step } from './deployment-table.js';
 import { handsOverSite, specChangeOf } from './site-handover.js';
 import { changeOf, specIn } from './deployment-table.js';
+import { refusal } from '../refusal.js';
 
 /** The pairs in which `second` may write to a volume only once `first` has been updated. */
 function turnsAmong(changes: readonly ReturnType<typeof specChangeOf>[]) {
@@ -155,7 +156,7 @@ export function successorsOf(
     .flatMap(({ spec }) => steps.filter(({ stage, name }) => stage === 'services' && name === spec.Name));
 }
 
-/** The successors that a removal can wait for, because they wait for no other service that takes a port or data. */
+/** The successors that a removal can safely wait for: they wait for no other service that takes a port or data. */
 export function independentAmong(
   view: ClusterView,
   { content }: Readonly<Deployment>,
@@ -201,7 +202,7 @@ export function routeHeirsOf(
   );
 }
 
-/** True until the giver is written. */
+/** True if the taker needs the giver's port or data, and the giver's step has not written it yet. */
 function handsOver(view: ClusterView, deployment: Readonly<Deployment>, giver: Step, taker: Step): boolean {
   return takesOver(changeOf(view, deployment, taker.name), changeOf(view, deployment, giver.name));
 }
@@ -226,8 +227,7 @@ export function requireWritersInTurn(
     ({ service }) => !steps.some(({ objectId }) => objectId === service.id),
   );
   if (leftOut !== undefined)
-    throw new EnxameError(
-      'failed-precondition',
+    throw refusal(
       `an old task of service ${leftOut.service.spec.Name} still writes to volume ${leftOut.volume}. Finish that service's update, or prune it`,
     );
   const lingering = lingeringWriters(view, wanted).map(({ service }) => service);
@@ -260,8 +260,7 @@ export function requireWritersInTurn(
 }
 
 const outOfTurn = (first: string, second: string, volume: string): EnxameError =>
-  new EnxameError(
-    'failed-precondition',
+  refusal(
     `service ${second} would write to the exclusive volume ${volume} while ${first} still does. Stop that one first: docker service scale ${first}=0`,
   );
 
@@ -275,7 +274,7 @@ export function rivalOf(
   const own = step.stage === 'services' ? specOf(step.name) : undefined;
   return (own ? rivalsOf(view, own) : []).find((rival) => {
     const { service, volume } = rival;
-    // If the order of a handover is impossible, only an exclusive volume stops it.
+    // If the step could not be ordered after the other writer, block it only for an exclusive volume.
     if (!rival.isExclusive && !step.after?.some(({ name }) => name === service.spec.Name)) return false;
     const planned = specOf(service.spec.Name);
     return planned === undefined ? kind === 'undo' : !writes(planned, volume);

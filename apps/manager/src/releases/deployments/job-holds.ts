@@ -1,5 +1,5 @@
 /** Stops a service while a job that it waits for, such as its hook, writes to its exclusive volume. Pure. */
-import { contestedVolumeOf, exclusiveVolumeIn } from '#libs/compose/changes';
+import { contestedVolumeOf, exclusiveVolumesIn, writes } from '#libs/compose/changes';
 import { isTerminal, type ClusterView, type Service } from '#libs/model';
 import { isTold } from '../../cluster/sessions/assignment-items.js';
 import { specIn, type Deployment, type Step } from './deployment-table.js';
@@ -8,7 +8,7 @@ import { needsAnotherTry } from './judge-service.js';
 
 type Plan = Pick<Deployment, 'kind' | 'content'>;
 
-/** A service that does not wait for the job is left alone, because the job may need it. */
+/** The services to stop for the job. One that does not wait for the job keeps running, because the job may need it. */
 export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, steps: readonly Step[]) {
   if (kind !== 'deploy' || !job.isJob || job.stage !== 'services') return [];
   const spec = specIn({ content }, job.name);
@@ -18,7 +18,7 @@ export function ownersOf(view: ClusterView, { kind, content }: Plan, job: Step, 
   const own = steps.filter(({ stage }) => stage === 'services');
   return [...own, ...steps.filter(({ stage }) => stage === 'make-way')].flatMap(
     (step): { step: Step; service: Readonly<Service> }[] => {
-      // Once a service has become this job, only the return of its old version can have that name.
+      // Skip the job itself once it is written: a service of that name can then only be the old version, rolled back.
       if (step.name === job.name && job.hasWritten) return [];
       const service = view.serviceByName(step.name);
       const next = specIn({ content }, step.name);
@@ -53,8 +53,9 @@ export function rivalJobOf(
   if (running.length === 0) return undefined;
   const specOf = ({ name }: Step) => specIn({ content }, name)!;
   const specs = [...content.services, ...view.services.all()].map(({ spec }) => spec);
+  const exclusive = exclusiveVolumesIn(specs, specOf(job));
   return running.find(
-    (other) => other.name !== job.name && exclusiveVolumeIn(specs, specOf(job), specOf(other)),
+    (other) => other.name !== job.name && exclusive.some((name) => writes(specOf(other), name)),
   );
 }
 

@@ -46,7 +46,7 @@ import {
 } from './deployment-table.js';
 import { writtenBy } from './data-history.js';
 import { requireWritersInTurn, withLateStops } from './handover-order.js';
-import { addRecord, requireTurn, undoTarget, type Origin } from './history.js';
+import { addRecord, changedSince, requireTurn, undoTarget, type Origin } from './history.js';
 import { isUp } from './judge-service.js';
 import { withManualChanges } from './manual-changes.js';
 import { mountNotes } from './mount-notes.js';
@@ -57,12 +57,12 @@ import { pauseNotes } from './paused-schedules.js';
 import { orderedSteps, type Submission } from './plan-submission.js';
 import { removalStep, tryOut } from './service-steps.js';
 import { requireFreeRoutes } from './site-handover.js';
-import { refusal, snapshotFor } from './snapshot-rules.js';
+import { snapshotFor } from './snapshot-rules.js';
 import {
+  changedFields,
   contentOf,
   differencesOf,
   isPartOf,
-  isSameSpec,
   loginOf,
   runsOnce,
   stateIdOf,
@@ -70,6 +70,7 @@ import {
 import { requireRoom } from './successors.js';
 import { Transaction } from './transaction.js';
 import { digestNotes, withRecordedImage } from './unpinned-images.js';
+import { refusal } from '../refusal.js';
 
 export interface UndoRequest extends Origin {
   to?: number;
@@ -226,7 +227,7 @@ export function* planUndo(context: WriteContext, stack: string, request: UndoReq
   return { record, changes: transaction.changes, target, hasChanges };
 }
 
-/** An undo leaves out jobs and some services. What waited for one of those waits for its dependencies instead. */
+/** Reorders around the jobs and services that an undo leaves out: what waited for one waits for its dependencies instead. */
 function withOwnOrder(services: readonly DeployedService[], content: StackContent): DeployedService[] {
   const included = new Set(services.map(({ spec }) => spec.Name));
   return services.map((service) => {
@@ -241,7 +242,7 @@ function withOwnOrder(services: readonly DeployedService[], content: StackConten
   });
 }
 
-/** Changing a service's mode removes the service, and with it the anonymous volumes that a working version has filled. */
+/** Throws if a change of mode would remove a service, and with it the anonymous volumes that a working version has filled. */
 function requireKeptVolumes(
   view: ClusterView,
   steps: readonly Step[],
@@ -262,11 +263,8 @@ function requireKeptVolumes(
  * that deployment, which the default target skips.
  */
 function skippedReleaseNotes(view: ClusterView, latest: Readonly<Deployment> | undefined): string[] {
-  if (latest?.state !== 'succeeded' || latest.kind === 'undo') return [];
-  const changed = latest.content.services.flatMap(({ spec }) => {
-    const live = view.serviceByName(spec.Name);
-    return !runsOnce(view, spec) && !(live && isSameSpec(view, live.spec, spec)) ? spec.Name : [];
-  });
+  if (latest === undefined || latest.kind === 'undo') return [];
+  const changed = changedSince(view, latest);
   return changed.length === 0
     ? []
     : [
@@ -282,7 +280,7 @@ function unrecordedStateNotes({ number, unrecorded }: Readonly<Deployment>): str
       ];
 }
 
-/** A port that the cluster chose may have been released, and no record has its number. */
+/** Warns that a port which the cluster chose may change. It may have been released, and no record has its number. */
 function portNotes(view: ClusterView, services: readonly DeployedService[]): string[] {
   return services.flatMap(({ spec }) => {
     const live = view.serviceByName(spec.Name);
@@ -388,7 +386,7 @@ function restorePayloads(
   }
 }
 
-/** `docker stack rm` deletes the content of a stack's secrets and configs, and the history has only their names. */
+/** Throws if a needed secret or config is gone. `docker stack rm` deletes them, and the history has only their names. */
 function requirePayloads(view: ClusterView, { payloads, services }: StackContent): void {
   const used = services.flatMap(({ spec, hasCompleted, isUnproven }) => {
     const { Secrets = [], Configs = [] } = spec.TaskTemplate.ContainerSpec ?? {};
@@ -447,7 +445,7 @@ function withoutUnmetJobs(
   return withDependencies(spec, met);
 }
 
-/** A service that is created again would wait for ever for a dependency without which it had been running. */
+/** Drops dependencies on stopped services, because a service that is created again would wait for them forever. */
 function withoutStopped(view: ClusterView, spec: ServiceSpec, { services }: StackContent): ServiceSpec {
   const live = view.serviceByName(spec.Name);
   if ((live !== undefined && !isParked(live)) || replicasMaxOf(spec) === 0) return spec;
@@ -481,7 +479,7 @@ function releasedFromJobs(
   return content.services.flatMap(({ spec: { Name }, after }) => {
     const live = view.serviceByName(Name);
     if (live === undefined || runsOnce(view, live.spec)) return [];
-    // Writing the spec of an unfinished or failed update would spread that version to all replicas.
+    // Skip an unfinished or failed update, because writing its spec would spread that version to all replicas.
     const isProven = stableVersion(live)?.revisionId === live.revisionId;
     if (!isProven && latestRollout(live).state !== 'untried') return [];
     if (restored.some(({ spec }) => spec.Name === Name)) return [];
@@ -507,11 +505,10 @@ function surplus(
     return old.hasCompleted ? !exitsOnPurpose(spec) : runsOnce(view, old.spec);
   };
   const isInTheWay = (added: ServiceSpec): boolean =>
-    wanted.some(({ spec }) =>
-      earlierWritersOf(view, spec).some(({ service }) => service.spec.Name === added.Name),
-    ) ||
-    wanted.some(({ spec }) =>
-      takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
+    wanted.some(
+      ({ spec }) =>
+        earlierWritersOf(view, spec).some(({ service }) => service.spec.Name === added.Name) ||
+        takesOver({ before: view.serviceByName(spec.Name)?.spec, after: spec }, { before: added }),
     );
   return [
     ...present.services
@@ -543,7 +540,7 @@ function changesOf(
   if (isParked(view.serviceByName(spec.Name)!)) return [{ name: spec.Name, differences }];
   const unlike = history
     .flatMap(({ content }) => servicesIn(content).get(spec.Name) ?? [])
-    .map((each) => differencesOf(view, live, each.spec).map(({ field }) => field));
+    .map((each) => changedFields(view, live, each.spec));
   const overwrites = differences
     .map(({ field }) => field)
     .filter((field) => unlike.every((fields) => fields.includes(field)));

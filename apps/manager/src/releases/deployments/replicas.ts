@@ -24,6 +24,7 @@ import {
   updateRules,
 } from '#libs/orchestrator';
 import { specIn, type Deployment, type Step } from './deployment-table.js';
+import { withWarnings } from './step-outcome.js';
 
 export interface Replicas {
   wanted: number;
@@ -47,7 +48,7 @@ export function doubtAbout(
   // A service that has lost its schedule stays stopped, whatever its number of replicas.
   if (latestRollout(service).state === 'untried' && !tasksOf(view, service).some(isWanted)) return undefined;
   const { wanted, running, resting, failed, displaced } = replicasOf(view, service);
-  // What the autoscaler adds follows the load, and may be starting at any moment.
+  // Require only the autoscaler's minimum, because the replicas above it may be starting at any moment.
   const needed = Math.min(wanted, Math.max(1, scaleRangeOf(service.spec)?.min ?? wanted));
   const { maxFailureRatio } = updateRules(service.spec.UpdateConfig);
   const tolerated =
@@ -55,7 +56,7 @@ export function doubtAbout(
   return running + resting + tolerated < needed ? 'incomplete' : undefined;
 }
 
-/** A rollout without replicas is only untried, but a deployment that asked for replicas must not go on without any proof. */
+/** Fails the step if the service was scaled to 0 before its proof. Its rollout is then only untried, not failed. */
 export function failedIfStopped(view: ClusterView, { content }: Readonly<Deployment>, step: Step): Step {
   const service = view.services.get(step.objectId ?? '');
   if (step.stage !== 'services' || step.state !== 'done' || step.isJob || service === undefined) return step;
@@ -78,12 +79,12 @@ export function lacksOnlyRoom(view: ClusterView, service: Readonly<Service>): bo
   );
 }
 
-/** Replicas that are displaced, or whose failure is tolerated, fail no deployment, but its result must name them. */
+/** Warns of replicas that are displaced or whose failure is tolerated. They do not fail the deployment. */
 export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: number): Step {
   const service =
     step.stage === 'services' && !step.isJob ? view.services.get(step.objectId ?? '') : undefined;
-  const replicas = service && replicasOf(view, service);
-  if (service === undefined || replicas === undefined) return step;
+  if (service === undefined) return step;
+  const replicas = replicasOf(view, service);
   const tolerates = updateRules(service.spec.UpdateConfig).maxFailureRatio > 0 && !isScheduled(view, service);
   const count = `it runs ${replicas.running} of ${replicas.wanted} replicas`;
   const fault =
@@ -92,9 +93,7 @@ export function withDisplacedWarning(view: ClusterView, step: Step, nowMs: numbe
       : tolerates && keepsCrashing(view, service, 0, nowMs)
         ? 'some replicas keep crashing, which max_failure_ratio allows'
         : replicas.displaced > 0 && `${count}, and no node has room for the rest`;
-  if (!fault) return step;
-  const warning = `${fault}. See "enxame why ${step.name}"`;
-  return { ...step, warnings: [...(step.warnings ?? []), warning] };
+  return fault ? withWarnings(step, `${fault}. See "enxame why ${step.name}"`) : step;
 }
 
 /** A global service wants a task on each node that has one and is not down, and at least one if any node is meant. */
@@ -176,8 +175,6 @@ function mayRecur({ cause, createdAtMs, updatedAtMs }: Readonly<Task>, nowMs: nu
     nowMs - updatedAtMs < Math.min(2 * lifeMs, limits.crashLoopMs)
   );
 }
-
-export const runs = (task: Readonly<Task>): boolean => isWanted(task) && task.status.state === 'running';
 
 function tasksOf(view: ClusterView, { id }: Readonly<Service>): Readonly<Task>[] {
   return view

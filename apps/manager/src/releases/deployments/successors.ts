@@ -3,16 +3,16 @@
  * an exclusive volume stop a service first, so a deployment makes sure of both before it changes any service.
  */
 import { givesUp, mountedDataOf, publishedPortsOf, takesOver } from '#libs/compose/changes';
+import { describeError, type ClusterView, type ServiceSpec, type Task } from '#libs/model';
 import {
-  describeError,
-  EnxameError,
-  isTerminal,
-  isWanted,
-  type ClusterView,
-  type ServiceSpec,
-  type Task,
-} from '#libs/model';
-import { limits, isLostVolume, isScheduled, referenceTo, type NodeReference } from '#libs/orchestrator';
+  isLive,
+  isLostVolume,
+  isScheduled,
+  limits,
+  referenceTo,
+  runs,
+  type NodeReference,
+} from '#libs/orchestrator';
 import type { NodeVolumes } from '../../data/volumes/node-volumes.js';
 import { fitOf } from '../../objects/services/admission/dry-run.js';
 import type { FitInput } from '../../scheduling/placement/check-fit.js';
@@ -20,7 +20,7 @@ import { rollbackConfigOf } from './consequences.js';
 import { changeOf, type Step, type DeployedService, type Deployment } from './deployment-table.js';
 import { successorsOf } from './handover-order.js';
 import { ownersOf } from './job-holds.js';
-import { runs } from './replicas.js';
+import { refusal } from '../refusal.js';
 
 const answerMs = 10_000;
 
@@ -73,7 +73,8 @@ export class SuccessorImages {
       await ask('image', limits.startMs);
       return undefined;
     } catch (error) {
-      // A task runs a local image if the registry fails. A node that is silent proves nothing.
+      // Report the error only if the node lacks the image, because a task falls back to a local one. Silence proves
+      // nothing.
       return (await ask('has-image', answerMs).catch(() => true)) ? undefined : describeError(error);
     }
   }
@@ -88,14 +89,14 @@ export function obstacleOf(
     return undefined;
   const obstacles = fitsOf(input, deployment).flatMap(({ service, stopped, fit }): Obstacle | [] => {
     const { Name: name, TaskTemplate } = service.spec;
-    const refusal = (cause: string): string =>
+    const reasonOf = (cause: string): string =>
       `${name}: ${cause}. No service was changed, because ${stopped} would stop for it`;
     const node = [...input.view.nodes.all()].find((each) => each.description.hostname === fit.nodes[0]?.node);
     if (node === undefined)
       return {
         name,
         text: 'waiting for a node',
-        reason: refusal(fit.reason ?? 'no node accepts it'),
+        reason: reasonOf(fit.reason ?? 'no node accepts it'),
         waitMs: limits.shortWaitMs,
       };
     const error = input.images?.pull(service, referenceTo(node));
@@ -106,33 +107,30 @@ export function obstacleOf(
       : {
           name,
           text,
-          reason: refusal(`cannot get image ${TaskTemplate.ContainerSpec?.Image}: ${error}`),
+          reason: reasonOf(`cannot get image ${TaskTemplate.ContainerSpec?.Image}: ${error}`),
           waitMs: 0,
         };
   });
   return obstacles.toSorted((a, b) => a.waitMs - b.waitMs)[0];
 }
 
-/** After an undo that failed half way, such a service fits nowhere until the next undo has restored its volume. */
+/** True if the service mounts a volume that an undo left half restored. It fits nowhere until the next undo restores it. */
 const awaitsRestore = (view: ClusterView, { data }: Plan, spec: ServiceSpec): boolean =>
   mountedDataOf(spec).some(
     ({ name }) => isLostVolume(view, name) && data?.volumes.some((each) => each.name === name),
   );
 
-/** For the plan of an undo, whose client checks the images. */
+/** Throws if an undo would stop a service for one that fits on no node. The client checks the images. */
 export function requireRoom(input: FitInput, undo: Plan): void {
   const { service, stopped, fit } =
     fitsOf(input, undo).find(
       (each) => each.fit.placed === 0 && !awaitsRestore(input.view, undo, each.service.spec),
     ) ?? {};
   if (service !== undefined)
-    throw new EnxameError(
-      'failed-precondition',
-      `the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`,
-    );
+    throw refusal(`the undo would stop ${stopped}, and ${service.spec.Name} could not start: ${fit!.reason}`);
 }
 
-/** For the same plan. The old tasks of a service that does not fit stay. */
+/** Notes the services of an undo that do not fit. Their old tasks stay. */
 export function misfitNotes(input: FitInput, undo: Plan): string[] {
   const { steps, content } = undo;
   const changed = changedServices(steps);
@@ -176,13 +174,13 @@ function fitsOf(input: FitInput, plan: Plan) {
   });
 }
 
-/** Published ports change at once, also for the old tasks. */
+/** True if the change drops a published port. That takes effect at once, also for the old tasks. */
 const losesPort = ({ before, after }: Record<'before' | 'after', ServiceSpec | undefined>): boolean =>
   publishedPortsOf(before).some((port) => !publishedPortsOf(after).includes(port));
 
-/** A task that waits for its node would serve again by itself, unlike one that a deployment has removed. */
+/** Includes a task that waits for a node: it would serve again by itself, unlike one that a deployment has removed. */
 const servesOrMoves = (task: Readonly<Task>): boolean =>
-  runs(task) || (task.cause === 'drain' && isWanted(task) && !isTerminal(task.status.state));
+  runs(task) || (task.cause === 'drain' && isLive(task));
 
 /** The running services that stop before this one starts, or before it can be updated. */
 function stoppedFor(

@@ -15,9 +15,9 @@ import { Body, Controller, Delete, HttpCode, Inject, Param, Put } from '@nestjs/
 import { storeToken } from '../../api/edge/providers.js';
 import { Caller, Operation, Permission, type Access } from '../../api/routing/index.js';
 import { NodeVolumes } from '../../data/volumes/node-volumes.js';
-import { refusal } from '../deployments/snapshot-rules.js';
 import { previewPolicies, previews, type PreviewTerms } from './preview-tables.js';
 import { PreviewPolicyDto } from './previews.dto.js';
+import { refusal } from '../refusal.js';
 
 const listMsMax = 40_000;
 
@@ -82,7 +82,7 @@ export class PreviewPoliciesController {
     await this.store.propose([previewPolicies.delete(project, policy.version)]);
   }
 
-  /** A preview would take over, and later remove, whatever has its prefix. */
+  /** Throws if any object has the prefix, because a preview would take it over and later remove it. */
   async #requireUnused(view: ClusterView, prefix: string): Promise<void> {
     const up = [...view.nodes.all()].filter(({ status }) => status.state !== 'down');
     const volumes = await Promise.all(
