@@ -115,8 +115,34 @@ const requiredBuiltins = {
     bundle.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
       kind === 'import-statement' ? { path, namespace: 'builtin' } : undefined,
     );
-    bundle.onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
-      contents: `module.exports = require('${path}');`,
+    bundle.onLoad({ filter: /./, namespace: 'builtin' }, async ({ path }) => {
+      // Each export is marked as pure, so the bundle keeps only those that it uses.
+      const exported = Object.keys(await import(path)).map((name, index) => {
+        const value = `require('${path}')${name === 'default' ? '' : `.${name}`}`;
+        return `const x${index} = /* @__PURE__ */ (() => ${value})(); export { x${index} as ${name} };`;
+      });
+      return { contents: exported.join('\n') };
+    });
+  },
+};
+
+/**
+ * Keeps the code that every command loads in one chunk, because Node takes milliseconds for each file. esbuild makes a
+ * chunk for each set of entry points that share code, so each module that is loaded on demand imports all of that code.
+ * @type {import('esbuild').Plugin}
+ */
+const oneCommonChunk = {
+  name: 'one-common-chunk',
+  setup(bundle) {
+    const program = join(bundle.initialOptions.absWorkingDir ?? '', 'dist/apps/cli/src/program.js');
+    bundle.onResolve({ filter: /^[.#]/ }, ({ path, kind, resolveDir, importer }) =>
+      kind === 'dynamic-import' && !importer.includes('/node_modules/')
+        ? { path: path.startsWith('.') ? join(resolveDir, path) : path, namespace: 'on-demand' }
+        : undefined,
+    );
+    bundle.onLoad({ filter: /./, namespace: 'on-demand' }, ({ path }) => ({
+      resolveDir: bundle.initialOptions.absWorkingDir,
+      contents: `import ${JSON.stringify(program)}; export * from ${JSON.stringify(path)};`,
     }));
   },
 };
@@ -185,7 +211,12 @@ export async function bundlePrograms(root) {
   const command = await build({
     ...esm,
     entryPoints: { enxame: 'dist/apps/cli/src/main.js' },
-    plugins: [...esm.plugins, loadedOnUse(/^node:(crypto|https|tls|readline\/promises)$/), requiredBuiltins],
+    plugins: [
+      ...esm.plugins,
+      loadedOnUse(/^node:(crypto|https|tls|readline\/promises)$/),
+      requiredBuiltins,
+      oneCommonChunk,
+    ],
     keepNames: false,
     splitting: true,
     chunkNames: 'enxame-[hash]',
@@ -193,7 +224,9 @@ export async function bundlePrograms(root) {
   const inputs = [small, modules, command].flatMap(({ metafile }) => Object.keys(metafile.inputs));
   const packages = { all: packagesIn(small, modules, command), client: packagesIn(command) };
   writeFileSync(join(folder, 'packages.json'), JSON.stringify(packages));
-  const own = [...new Set(inputs)].filter((input) => !/node_modules\/|^(empty|lazy|builtin):/.test(input));
+  const own = [...new Set(inputs)].filter(
+    (input) => !/node_modules\/|^(empty|lazy|builtin|on-demand):/.test(input),
+  );
   writeFileSync(
     inputsFile,
     JSON.stringify([...own, 'package-lock.json', 'deploy/setup/bundle-programs.mjs']),

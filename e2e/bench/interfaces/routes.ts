@@ -35,7 +35,11 @@ const queries: Record<string, string> = {
 
 export async function timeReadingRoutes(cluster: TestCluster, timings: Timings): Promise<void> {
   const [task] = await cluster.allRunning('shop_db', 1);
-  const rollout = await cluster.ask<{ id: string }>(1, 'GET', '/enxame/v1/services/bulk_s0/rollout');
+  const rollout = await cluster.ask<{ record: { id: string } }>(
+    1,
+    'GET',
+    '/enxame/v1/services/bulk_s0/rollout',
+  );
   // The value of a parameter, by the segment before it.
   const values: Record<string, string | undefined> = {
     containers: task!.Status.ContainerStatus?.ContainerID,
@@ -47,7 +51,7 @@ export async function timeReadingRoutes(cluster: TestCluster, timings: Timings):
     logs: 'bulk',
     networks: 'bulk_n0',
     nodes: task!.NodeID,
-    rollouts: rollout.body.id,
+    rollouts: rollout.body.record.id,
     services: 'bulk_s0',
     stacks: 'bulk',
     tasks: task!.ID,

@@ -40,11 +40,13 @@ export function asPreview(spec: ServiceSpec, rules: PreviewRules): ServiceSpec {
   const ports = rules.allows.includes('ports')
     ? Ports.map(({ PublishedPort: _number, ...port }) => port)
     : [];
+  const Labels = labelsOf(spec, rules);
+  const dropped = Object.keys(spec.Labels ?? {}).filter((name) => !(name in Labels));
   return {
     ...spec,
-    Labels: labelsOf(spec, rules),
+    Labels,
     Mode: modeOf(spec.Mode ?? {}),
-    TaskTemplate: templateOf(spec.TaskTemplate, rules),
+    TaskTemplate: templateOf(spec.TaskTemplate, rules, dropped),
     ...(Ports.length > 0 && { EndpointSpec: { ...endpoint, Ports: ports } }),
   };
 }
@@ -91,23 +93,29 @@ function modeOf({ Replicated, ReplicatedJob, GlobalJob }: ServiceMode): ServiceM
 function templateOf(
   { LogDriver, Resources, ContainerSpec, ...rest }: TaskSpec,
   { memoryBytes }: PreviewRules,
+  dropped: readonly string[],
 ): TaskSpec {
   const own = Resources?.Limits?.MemoryBytes ?? 0;
   const MemoryBytes = own > 0 ? Math.min(own, memoryBytes) : memoryBytes;
   return {
     ...rest,
-    ...(ContainerSpec && { ContainerSpec: containerOf(ContainerSpec) }),
+    ...(ContainerSpec && { ContainerSpec: containerOf(ContainerSpec, dropped) }),
     ...(localLogDrivers.includes(LogDriver?.Name ?? '') && { LogDriver }),
     Resources: { Limits: { ...Resources?.Limits, MemoryBytes } },
   };
 }
 
-function containerOf(container: ContainerSpec): ContainerSpec {
+/** A Compose file's `labels` are on the service and on its containers, so the `dropped` ones leave both. */
+function containerOf(container: ContainerSpec, dropped: readonly string[]): ContainerSpec {
+  const kept = Object.entries(container.Labels ?? {}).filter(([name]) => !dropped.includes(name));
   const { DeviceRequests: _gpus, MemoryReservation: _reserved, ...settings } = hostConfigOf(container);
   return {
     ...container,
     OomScoreAdj: Math.max(container.OomScoreAdj ?? 0, oomScoreMin),
-    Labels: { ...container.Labels, [hostConfigLabel]: JSON.stringify({ ...settings, CpuShares: cpuShares }) },
+    Labels: {
+      ...Object.fromEntries(kept),
+      [hostConfigLabel]: JSON.stringify({ ...settings, CpuShares: cpuShares }),
+    },
   };
 }
 

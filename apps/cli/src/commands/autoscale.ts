@@ -1,7 +1,9 @@
 /** The command that shows what the autoscaler sees and does. */
-import { showAutoscaling } from '../autoscaling/autoscale.js';
 import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { showAutoscaling } = lazy(() => import('../autoscaling/autoscale.js'));
 
 export function addAutoscaleCommand(program: CliCommand): void {
   program

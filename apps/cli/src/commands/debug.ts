@@ -1,8 +1,8 @@
 /** Commands that show the internals of a manager. */
-import { showLoops } from '../status/loops.js';
 import type { CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 
+const { showLoops } = lazy(() => import('../status/loops.js'));
 const { inspect } = lazy(() => import('../raft/inspect.js'));
 
 export function addDebugCommands(program: CliCommand): void {

@@ -1,9 +1,11 @@
 /** Commands for the HTTPS gateway. */
-import { disableGateway, enableGateway, listRoutes, showGateway } from '../gateway/routes.js';
-import { showOrChangeTraefik } from '../gateway/traefik.js';
 import { repeated, type CliCommand } from './command.js';
 import { addCertificateCommands } from './gateway-certificates.js';
 import { addFailoverCommands } from './gateway-failover.js';
+import { lazy } from './lazy.js';
+
+const { disableGateway, enableGateway, listRoutes, showGateway } = lazy(() => import('../gateway/routes.js'));
+const { showOrChangeTraefik } = lazy(() => import('../gateway/traefik.js'));
 
 export function addGatewayCommands(program: CliCommand): void {
   program

@@ -1,7 +1,9 @@
 /** The command that evens tasks out over the nodes. */
 import { Option } from 'commander';
-import { rebalance } from '../rebalance/rebalance.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { rebalance } = lazy(() => import('../rebalance/rebalance.js'));
 
 export function addRebalanceCommand(program: CliCommand): void {
   program

@@ -1,7 +1,9 @@
 /** Commands for rollouts and a service's history. */
-import { abort, promote, showHistory, showRollout, undo } from '../rollouts/rollouts.js';
 import { withFullName } from '../service-name.js';
 import { wholeNumber, type CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { abort, promote, showHistory, showRollout, undo } = lazy(() => import('../rollouts/rollouts.js'));
 
 export function addRolloutCommands(program: CliCommand): void {
   const rollout = program.command('rollout').description("Follow, promote and roll back a service's updates");

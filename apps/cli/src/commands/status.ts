@@ -1,8 +1,10 @@
 /** Commands that report on the health of a cluster. */
-import { check, status } from '../status/status.js';
-import { why } from '../why/why.js';
 import { withFullName } from '../service-name.js';
 import type { CliCommand } from './command.js';
+import { lazy } from './lazy.js';
+
+const { check, status } = lazy(() => import('../status/status.js'));
+const { why } = lazy(() => import('../why/why.js'));
 
 export function addStatusCommands(program: CliCommand): void {
   program

@@ -1,12 +1,12 @@
 /** Commands for the dashboard, API tokens, logging in with one, and the audit log. */
 import { Option } from 'commander';
-import { showAudit } from '../tokens/audit.js';
 import { parseDuration } from './duration.js';
-import { createToken, listTokens, removeTokens } from '../tokens/tokens.js';
 import { wholeNumber, type CliCommand } from './command.js';
 import { lazy } from './lazy.js';
 import { addLoginCommands, roles, withRightsOptions } from './logins.js';
 
+const { createToken, listTokens, removeTokens } = lazy(() => import('../tokens/tokens.js'));
+const { showAudit } = lazy(() => import('../tokens/audit.js'));
 const { printDashboardLink } = lazy(() => import('../tokens/dashboard.js'));
 const { login } = lazy(() => import('../tokens/login.js'));
 

@@ -1,10 +1,12 @@
 /** Commands for volumes across nodes. */
-import { promoteVolume } from '../volumes/standbys.js';
-import { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } from '../volumes/volumes.js';
 import type { CliCommand } from './command.js';
 import { addVolumeBackupCommands } from './volume-backups.js';
 import { lazy } from './lazy.js';
 
+const { cancelMove, forgetVolume, listVolumes, moveVolumes, useVolume } = lazy(
+  () => import('../volumes/volumes.js'),
+);
+const { promoteVolume } = lazy(() => import('../volumes/standbys.js'));
 const { removeVolumes } = lazy(() => import('../volumes/remove-volumes.js'));
 const { exportVolume, importVolume } = lazy(() => import('../volumes/archives.js'));
 

@@ -1,9 +1,10 @@
 /** Checks a document against the schema and reports the first problem with its line. */
 import { suggestion } from '#libs/model';
-import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
 import { ComposeError } from '../contract.js';
 import { composeSchema, type Schema } from './schema.js';
-import { childOf, entriesOf, itemsOf, pathText, plainOf, quoted, type Value } from './value.js';
+import { entriesOf, itemsOf, pathText, quoted, type Value } from './value.js';
+
+type Path = readonly (string | number)[];
 
 const typeNames: Readonly<Record<string, string>> = {
   string: 'a single value',
@@ -11,51 +12,49 @@ const typeNames: Readonly<Record<string, string>> = {
   object: 'a mapping',
 };
 
-let validate: ValidateFunction | undefined;
+const placeOf = (path: Path): string => (path.length === 0 ? 'the file' : pathText(path));
 
 export function validateDocument(document: Value): void {
-  // Every run of the command compiles the schema, so these options turn off the slow features.
-  validate ??= new Ajv({
-    strict: false,
-    meta: false,
-    validateSchema: false,
-    messages: false,
-    verbose: true,
-    ownProperties: true,
-    code: { optimize: false },
-  }).compile(composeSchema);
-  const [error] = validate(plainOf(document)) ? [] : (validate.errors ?? []);
-  if (error !== undefined) throw errorOf(document, error);
+  validate(document, composeSchema, []);
 }
 
-function errorOf(document: Value, error: ErrorObject): ComposeError {
-  const path: (string | number)[] = [];
-  let value = document;
-  for (const part of error.instancePath.split('/').slice(1)) {
-    const key = part.replaceAll('~1', '/').replaceAll('~0', '~');
-    const items = itemsOf(value);
-    path.push(items ? Number(key) : key);
-    value = (items ? items[Number(key)] : childOf(value, key)) ?? value;
+function validate(value: Value, schema: Schema, path: Path): void {
+  if (schema.type === undefined) return;
+  const [items, entries] = [itemsOf(value), entriesOf(value)];
+  const type = items ? 'array' : entries ? 'object' : value.data === null ? 'null' : 'string';
+  if (!schema.type.includes(type)) throw wrongType(value, schema.type, path);
+  for (const [key, child] of items?.entries() ?? entries ?? []) {
+    if (child.tag === 'reset') continue;
+    validate(child, typeof key === 'number' ? (schema.items ?? {}) : schemaOf(key, child, schema, path), [
+      ...path,
+      key,
+    ]);
   }
-  const where = path.length === 0 ? 'the file' : pathText(path);
-  const schema = error.parentSchema as Schema;
-  if (error.keyword === 'type') {
-    const expected = (schema.type ?? []).flatMap((type) => typeNames[type] ?? []).join(' or ');
-    const isSplitText = entriesOf(value)?.size === 1 && typeof path.at(-1) === 'number';
-    const hint = isSplitText
-      ? ': if the text contains ": ", put it in quotes'
-      : value.data === null
-        ? ', but is empty'
-        : '';
-    return new ComposeError(value.at, `${where} must be ${expected}${hint}`);
-  }
-  const key = error.propertyName ?? String(error.params['additionalProperty']);
-  const { at } = childOf(value, key) ?? value;
-  if (error.propertyName !== undefined)
-    return new ComposeError(
+}
+
+/** Throws if the mapping may not have this key. */
+function schemaOf(key: string, { at }: Value, mapping: Schema, path: Path): Schema {
+  const { properties = {}, patternProperties = {}, additionalProperties = {}, propertyNames } = mapping;
+  if (propertyNames && !new RegExp(propertyNames.pattern).test(key))
+    throw new ComposeError(
       at,
-      `invalid name ${quoted(key)} in ${where}: use letters, digits, ".", "_" and "-"`,
+      `invalid name ${quoted(key)} in ${placeOf(path)}: use letters, digits, ".", "_" and "-"`,
     );
-  const hint = suggestion(key.slice(0, 100), Object.keys(schema.properties ?? {}));
-  return new ComposeError(at, `unknown key ${quoted(key)} in ${where}${hint}`);
+  if (Object.hasOwn(properties, key)) return properties[key]!;
+  const [, schema = additionalProperties] =
+    Object.entries(patternProperties).find(([pattern]) => new RegExp(pattern).test(key)) ?? [];
+  if (schema !== false) return schema;
+  const hint = suggestion(key.slice(0, 100), Object.keys(properties));
+  throw new ComposeError(at, `unknown key ${quoted(key)} in ${placeOf(path)}${hint}`);
+}
+
+function wrongType(value: Value, types: readonly string[], path: Path): ComposeError {
+  const expected = types.flatMap((type) => typeNames[type] ?? []).join(' or ');
+  const isSplitText = entriesOf(value)?.size === 1 && typeof path.at(-1) === 'number';
+  const hint = isSplitText
+    ? ': if the text contains ": ", put it in quotes'
+    : value.data === null
+      ? ', but is empty'
+      : '';
+  return new ComposeError(value.at, `${placeOf(path)} must be ${expected}${hint}`);
 }
