@@ -164,6 +164,8 @@ export class Manager {
         clock: systemClock,
         random: () => random.fraction(),
         onFailure: fail,
+        onSnapshotFailure: (error) =>
+          log('warn', 'cannot write a snapshot, so the Raft log keeps growing', { error }),
         onRemoved: () => this.#duties.leaveGroup(),
       }),
     );

@@ -242,6 +242,8 @@ export interface RaftNodeOptions {
    * been rejected, and everything that was acknowledged is on disk. The process should exit and be restarted.
    */
   onFailure?: (error: EnxameError) => void;
+  /** Called when a snapshot cannot be written. The node keeps running and tries again later, while its log grows. */
+  onSnapshotFailure?: (cause: unknown) => void;
   /**
    * Called once when this member has been removed from the cluster. The node then rejects requests, and can be stopped.
    */
@@ -262,8 +264,6 @@ export interface RaftStatus extends CoreStatus {
   peers: readonly PeerStatus[];
   /** Set once the node has failed. */
   failure?: EnxameError;
-  /** Why the last snapshot could not be written. It is retried later. */
-  snapshotError?: EnxameError;
   /** An unfinished write that was cut off the log when it was opened. */
   torn?: { file: string; offset: number; bytes: number };
 }

@@ -28,6 +28,7 @@ describe('raft: node of one member', function () {
   let dir: string;
   let ledger: Ledger;
   let nodes: RaftNode[] = [];
+  let snapshotFailures: unknown[];
 
   async function open(limits: Partial<RaftLimits> = {}, folder = dir): Promise<RaftNode> {
     const machine = new Ledger();
@@ -40,6 +41,7 @@ describe('raft: node of one member', function () {
       random: Math.random,
       keys: [{ id: 'a', key: Buffer.alloc(32, 'key') }],
       limits,
+      onSnapshotFailure: (cause) => snapshotFailures.push(cause),
     });
     await node.start();
     nodes.push(node);
@@ -49,6 +51,7 @@ describe('raft: node of one member', function () {
 
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'enxame-raft-'));
+    snapshotFailures = [];
   });
   afterEach(async () => {
     for (const node of nodes) await node.stop();
@@ -99,6 +102,15 @@ describe('raft: node of one member', function () {
     const again = await open(limits);
     expect(ledger.lines).to.deep.equal(lines);
     expect(again.status().snapshotIndex).to.be.greaterThan(100);
+  });
+
+  it('reports a snapshot that cannot be written, and goes on', async () => {
+    const node = await open({ snapshotEntries: 10 });
+    rmSync(join(dir, 'snapshots'), { recursive: true });
+    for (let count = 0; count < 2_000 && snapshotFailures.length === 0; count++)
+      await node.propose(Buffer.from('x'));
+    expect(snapshotFailures.length).to.be.above(0);
+    expect((await node.propose(Buffer.from('y'))).result).to.equal(ledger.lines.length);
   });
 
   it('makes no snapshot of a large state for a few small changes', async () => {

@@ -128,6 +128,7 @@ class Driver implements RaftNode {
       replica: this.#replica,
       commitIndex: () => this.#core?.status().commit ?? 0,
       slowestMatch: () => slowestMatch(this.#core?.peers() ?? []),
+      onFailure: options.onSnapshotFailure,
     });
   }
 
@@ -367,7 +368,7 @@ class Driver implements RaftNode {
         (peer) => transport?.isReachable(peer) ?? false,
       ),
       ...(this.#failure === undefined ? {} : { failure: this.#failure }),
-      ...(this.#snapshots.error === undefined ? {} : { snapshotError: this.#snapshots.error }),
+
       ...(this.#torn === undefined ? {} : { torn: this.#torn }),
     };
   }

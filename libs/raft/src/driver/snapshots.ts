@@ -1,5 +1,5 @@
 /** Takes snapshots when they are due, sends them to members that lag far behind, and receives them from the leader. */
-import { describeError, EnxameError } from '#libs/model';
+import { EnxameError } from '#libs/model';
 import type { Input, MemberId, SnapshotMeta } from '../core/types.js';
 import type { OutgoingSnapshot, RaftLimits, RaftTransport, SnapshotIntake } from '../contract.js';
 import type { RaftStorage, SnapshotWriter } from '../wal/storage.js';
@@ -14,6 +14,7 @@ export interface SnapshotsDependencies {
   commitIndex(): number;
   /** The `match` of the slowest member that responds. Undefined if none does, or if this member is not the leader. */
   slowestMatch(): number | undefined;
+  onFailure: ((cause: unknown) => void) | undefined;
 }
 
 interface Incoming {
@@ -38,7 +39,7 @@ export class Snapshots implements SnapshotIntake {
    * The index and `appliedBytes` at each earlier snapshot, used to work out how many bytes of log follow that snapshot.
    */
   #marks: { index: number; bytes: number }[] = [];
-  error: EnxameError | undefined;
+
   readonly #dependencies: SnapshotsDependencies;
 
   constructor(dependencies: SnapshotsDependencies) {
@@ -77,8 +78,7 @@ export class Snapshots implements SnapshotIntake {
       })
       .catch((cause: unknown) => {
         // A failed snapshot only lets the log grow, so keep running. Disk space may be freed later.
-        const what = `raft: cannot write the snapshot at index ${meta.index}: ${describeError(cause)}`;
-        this.error = new EnxameError('internal', what, { cause });
+        this.#dependencies.onFailure?.(cause);
         this.#notBefore = meta.index + Math.ceil(limits.snapshotEntries / 10);
       })
       .finally(() => {
@@ -88,7 +88,7 @@ export class Snapshots implements SnapshotIntake {
 
   #taken(meta: SnapshotMeta): void {
     this.#index = Math.max(this.#index, meta.index);
-    this.error = undefined;
+
     const compactThrough = this.#compactThrough(meta.index);
     this.#dependencies.step({ kind: 'snapshot-taken', snapshot: meta, compactThrough });
     this.#dependencies.storage()?.release(compactThrough);
