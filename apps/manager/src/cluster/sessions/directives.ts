@@ -28,7 +28,8 @@ export function commonDirectives(
   const managers = managersOf(view);
   const roster = rosterOf(view);
   const managersText = JSON.stringify([managers, roster]);
-  const { cluster } = view;
+  // The result lives for long, so its functions must not hold the view, which would keep every deleted row in memory.
+  const { cluster, nodes } = view;
   // Stores of tests may hold a cluster without a CA.
   if (cluster === undefined || cluster.rootCa.certificatePem === '') {
     return { managers, roster, wanted: undefined, isToWait: () => false, managersText, wantedText: '' };
@@ -37,7 +38,7 @@ export function commonDirectives(
   let turn: ReadonlySet<NodeId> | undefined;
   const isInTurn = (id: NodeId): boolean => {
     // Computed lazily, because it is rarely needed.
-    turn ??= nextRenewals({ cluster, nodes: view.nodes.all() }, toldAgo(connected, wanted, nowMs));
+    turn ??= nextRenewals({ cluster, nodes: nodes.all() }, toldAgo(connected, wanted, nowMs));
     return turn.has(id);
   };
   return {
