@@ -15,21 +15,21 @@ import {
   mainFiles,
   releaseFiles,
   repeatableFiles,
-  repeatableUnlessAsserted,
   suites,
 } from './suites.js';
 
 describe('the test runner', () => {
-  const repeated = (names: string[], hasFailedAssertion: boolean): string[] =>
-    filesToRepeat(names.map((name) => ({ name, hasFailedAssertion }))).map(({ name }) => name);
+  const repeated = (names: string[]): string[] =>
+    filesToRepeat(names.map((name) => ({ name }))).map(({ name }) => name);
 
-  it('never repeats a test that may have found a lost request or lost data', () => {
-    expect(repeated(['traffic', 'upgrade', 'build'], true)).to.deep.equal(['build']);
-    expect(repeated(['traffic', 'upgrade', 'build'], false)).to.deep.equal(['upgrade', 'build']);
+  it('never repeats a test of lost requests, lost data or access control', () => {
+    expect(repeated(['traffic', 'upgrade', 'build'])).to.deep.equal(['build']);
+    expect(repeated(['formats', 'up', 'machines'])).to.deep.equal([]);
+    expect(repeated(['image-names', 'registry', 'dashboard'])).to.deep.equal([]);
   });
 
   it('repeats no file that is not listed', () => {
-    expect(repeated(['rollouts', 'tokens', 'a-new-file'], false)).to.deep.equal([]);
+    expect(repeated(['rollouts', 'tokens', 'a-new-file'])).to.deep.equal([]);
   });
 
   it('runs every part before a release', () => {
@@ -52,7 +52,7 @@ describe('the test runner', () => {
   });
 
   it('repeats nothing when many files fail', () => {
-    expect(repeated(['build', 'engine', 'images', 'status'], false)).to.deep.equal([]);
+    expect(repeated(['build', 'engine', 'images', 'status'])).to.deep.equal([]);
   });
 
   it('adds the files that cover changed code, or have changed themselves, the most changed first', () => {
@@ -88,9 +88,7 @@ describe('the test runner', () => {
     const files = findEndToEndFiles();
     const isMissing = (name: string): boolean => !files.has(name);
     expect(
-      [mainFiles, aloneFiles, longFiles, releaseFiles, repeatableFiles, repeatableUnlessAsserted]
-        .flat()
-        .filter(isMissing),
+      [mainFiles, aloneFiles, longFiles, releaseFiles, repeatableFiles].flat().filter(isMissing),
     ).to.deep.equal([]);
   });
 });

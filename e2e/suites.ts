@@ -50,6 +50,9 @@ export const mainFiles = ['first-use', 'managers'];
  */
 export const releaseFiles = [
   'api-versions',
+  'backup-faults',
+  'backup-restores',
+  'backup-targets',
   'beside-node',
   'build-sources',
   'buildkit',
@@ -68,6 +71,7 @@ export const releaseFiles = [
   'large-requests',
   'leftovers',
   'logins',
+  'machines',
   'manager-loss',
   'metrics',
   'migrate',
@@ -79,6 +83,7 @@ export const releaseFiles = [
   'plugins',
   'podman',
   'postgresql-recipes',
+  'previews',
   'quorum-alerts',
   'readme',
   'reboot-alerts',
@@ -103,6 +108,9 @@ export const releaseFiles = [
  */
 export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   'api-versions': ['libs/docker-api/', 'apps/agent/src/engine/front-door/'],
+  'backup-faults': ['libs/restic/', 'apps/agent/src/engine/volume-backups/'],
+  'backup-restores': ['apps/manager/src/data/volume-backups/', 'apps/manager/src/data/transfers/'],
+  'backup-targets': ['libs/restic/', 'apps/cli/src/cluster/backup-target'],
   'build-sources': ['apps/agent/src/engine/build/'],
   buildkit: ['apps/agent/src/engine/buildkit/'],
   certificates: ['libs/pki/', 'apps/manager/src/cluster/rotation/'],
@@ -117,10 +125,16 @@ export const coveredPaths: Readonly<Record<string, readonly string[]>> = {
   logins: ['apps/manager/src/access/logins/', 'apps/agent/src/gateway/site-login'],
   'large-requests': ['apps/manager/src/api/'],
   leftovers: ['apps/cli/src/leftovers', 'libs/runtime/native/'],
+  machines: ['apps/agent/src/node/', 'apps/agent/src/swarm/', 'libs/network/src/kernel/'],
   'manager-loss': ['apps/manager/src/data/backup/', 'apps/manager/src/cluster/membership/'],
   'network-drivers': ['apps/agent/src/engine/networks/'],
   'on-call': ['libs/status/', 'apps/manager/src/problems/why/'],
   plugins: ['apps/agent/src/engine/plugins/'],
+  previews: [
+    'apps/manager/src/releases/previews/',
+    'libs/model/src/previews',
+    'libs/compose/src/convert/preview',
+  ],
   'quorum-alerts': ['apps/manager/src/problems/alerts/'],
   'self-test': ['apps/agent/src/self-test/'],
   'stock-server': ['deploy/package/', 'libs/runtime/src/sandbox/'],
@@ -188,7 +202,7 @@ export const longFiles = [
 ];
 
 /**
- * These files may be run again after any failure. A file that looks for lost requests, lost data or a gap in access
+ * These files may be run again after a failure. A file that looks for lost requests, lost data or a gap in access
  * control never belongs here, because such a fault may show only once.
  */
 export const repeatableFiles = [
@@ -217,28 +231,13 @@ export const repeatableFiles = [
   'telemetry',
 ];
 
-/**
- * These files boot machines or whole clusters again and again, which can time out on a busy host. They may be run
- * again, but not after a failed assertion.
- */
-export const repeatableUnlessAsserted = ['formats', 'machines', 'migrate', 'stock-server', 'up', 'upgrade'];
-
 /** If more files than this fail, a slow machine is not the cause, and none is repeated. */
 const repeatedFilesMax = 3;
 
-export interface FailedFile {
-  /** Without directory and extension: `first-use`. */
-  name: string;
-  hasFailedAssertion: boolean;
-}
-
 /** The end-to-end files that get a second run. Unit tests and the simulation never do. */
-export function filesToRepeat<File extends FailedFile>(failed: readonly File[]): File[] {
+export function filesToRepeat<File extends { name: string }>(failed: readonly File[]): File[] {
   if (failed.length > repeatedFilesMax) return [];
-  return failed.filter(
-    ({ name, hasFailedAssertion }) =>
-      repeatableFiles.includes(name) || (!hasFailedAssertion && repeatableUnlessAsserted.includes(name)),
-  );
+  return failed.filter(({ name }) => repeatableFiles.includes(name));
 }
 
 /**

@@ -19,8 +19,12 @@ import {
 } from './contents.js';
 import { lostMembers } from './lost-members.js';
 import { eventually, run, TestCluster } from '../harness/cluster.js';
+import { itForRelease } from '../harness/release-only.js';
 
 const folder = fileURLToPath(new URL('../../../e2e/formats', import.meta.url));
+
+/** The oldest, the previous release's and the newest. Each sample takes half a minute, so the others run before a release. */
+const formatsOfEveryRun = [1, 8, 11];
 
 /** A node gains images and tags when tasks start on it, which depends on the order in which the nodes return. It must lose none. */
 function withImagesById(seen: Record<string, unknown>): object {
@@ -65,7 +69,8 @@ describe('stored state in', function () {
     [10, '269a1b90'],
     [11, '1e7308ed'],
   ] as const) {
-    it(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
+    const test = formatsOfEveryRun.includes(format) ? it : itForRelease;
+    test(`format ${format} (${commit}) loads completely: three managers with expired certificates`, async () => {
       await cluster.purge();
       rmSync(cluster.stateDir, { recursive: true, force: true });
       mkdirSync(cluster.stateDir, { recursive: true });

@@ -35,7 +35,6 @@ module.exports = class CountReporter extends Mocha.reporters.Spec {
     runner.on('fail', (test, error) => {
       const counts = countsOf(test);
       counts.failures += 1;
-      if (error?.name === 'AssertionError') counts.hasFailedAssertion = true;
       counts.firstFailure ??= `${test.fullTitle()}: ${summaryOf(error)}`;
     });
     runner.once('end', () => writeFileSync(process.env.ENXAME_TEST_TOTALS, JSON.stringify(files)));

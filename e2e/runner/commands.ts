@@ -31,7 +31,7 @@ export interface FileResult {
   skipped: string[];
   /** Title and first line of the error. */
   firstFailure?: string;
-  hasFailedAssertion?: true;
+
   ms: number;
 }
 

@@ -44,7 +44,7 @@ export async function endToEnd(
   for (const name of names) if (aloneFiles.includes(name)) await run(name, output);
   const failed = names.flatMap((name) => {
     const result = results[pathOf(name)];
-    return result?.failures ? [{ name, hasFailedAssertion: false, ...result }] : [];
+    return result?.failures ? [{ name, ...result }] : [];
   });
   for (const { name, firstFailure } of filesToRepeat(failed)) {
     console.log(`\n== second run: ${name}, after: ${firstFailure}`);

@@ -65,13 +65,19 @@ describe('the queue of ACME orders', () => {
     dns.names.clear();
     dns.names.add('a.test');
     store = new MemoryStore(await smallCluster());
-    const [node] = store.view().nodes.all();
     const { keyPem } = await createCertificateRequest();
-    const description = { ...node!.description, gateway: { ports: [80] } };
-    // No challenge waits for this node to answer it.
-    const spec = { ...node!.spec, Labels: { 'enxame.gateway': 'false' } };
+    // No challenge waits for these nodes to answer it.
+    const withoutGateways = [...store.view().nodes.all()].map(({ id, description, spec }) => ({
+      op: 'patch' as const,
+      table: 'nodes' as const,
+      id,
+      fields: {
+        description: { ...description, gateway: { ports: [80] } },
+        spec: { ...spec, Labels: { 'enxame.gateway': 'false' } },
+      },
+    }));
     await store.propose([
-      { op: 'patch', table: 'nodes', id: node!.id, fields: { description, spec } },
+      ...withoutGateways,
       acmeTable.put({
         id: 'acme',
         email: 'a@a.test',

@@ -42,6 +42,8 @@ export class World {
   loseRest: (changes: number) => number = (changes) => changes;
   /** Limits each pass, leaving the rest to the next one, as in a large cluster. */
   tasksPerPassMax = Infinity;
+  /** Whether each pass is compared with one over all services. That doubles the time, so long stories leave it to the simulations. */
+  checksAgenda = true;
   /** Set it with `tasksPerPassMax`, because the answers change between two plans of one view. */
   entrancesOf: LoopInput['entrancesOf'];
   #agenda: Agenda;
@@ -133,7 +135,7 @@ export class World {
       this.#checked?.view === this.view &&
       this.#checked.atMs === this.leaderMs;
     this.#checked = { view: this.view, atMs: this.leaderMs };
-    if (this.tasksPerPassMax < Infinity || isChecked) {
+    if (!this.checksAgenda || this.tasksPerPassMax < Infinity || isChecked) {
       const part = this.#planScope(scope);
       this.#agenda.planned(scope, part);
       return part;

@@ -82,6 +82,17 @@ function routesOf(view: ClusterView): string[] {
     .sort();
 }
 
+function storyWorld(): World {
+  const world = new World({
+    prepareMs: () => 500,
+    startMs: () => 500,
+    stopMs: () => 500,
+    lifeMs: () => 3_000,
+  });
+  world.checksAgenda = false;
+  return world;
+}
+
 export class Stage {
   /** How far the clock of the manager that takes the commands is ahead. */
   skewMs = 0;
@@ -100,14 +111,7 @@ export class Stage {
   checks: Pick<FinalChecks, 'of'> | undefined;
   images: SuccessorImages | undefined;
 
-  constructor(
-    readonly world = new World({
-      prepareMs: () => 500,
-      startMs: () => 500,
-      stopMs: () => 500,
-      lifeMs: () => 3_000,
-    }),
-  ) {
+  constructor(readonly world = storyWorld()) {
     this.#startMs = world.nowMs;
     const id = world.addNode('n1', { memoryBytes: 2 ** 30 });
     const description = {
