@@ -94,7 +94,7 @@ enxame deploy --preview pr-1 --yes
 enxame preview reset pr-1 -p shop
 enxame preview rm pr-1 -p shop
 enxame preview disable shop
-# docker service update -d --label-add enxame.rollout=canary --label-add enxame.rollout.promote=manual --env-add A=1 shop_web
+# docker service update -d --label-add enxame.rollout=canary --label-add enxame.rollout.promote=manual --label-add enxame.rollout.step-time=2s --env-add A=1 shop_web
 enxame rollout abort shop_web
 # enxame rollout status --watch shop_web || true; docker service update -d --env-add A=2 shop_web; enxame rollout status --watch --until-promotion shop_web
 enxame rollout promote shop_web
