@@ -98,6 +98,6 @@ export function addDeployCommand(program: CliCommand): void {
     .example('enxame deploy')
     .example('enxame deploy -f compose.yaml -f production.yaml --dry-run')
     .example('enxame deploy --yes --prune --on-failure rollback')
-    // Loaded on demand, so that other commands do not pay for the YAML parser and the schema validator.
+    // Loaded on demand, so that other commands do not pay for the YAML parser.
     .action(async (options: DeployOptions) => (await import('../deploy/deploy.js')).deploy(options));
 }

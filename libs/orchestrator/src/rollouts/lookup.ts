@@ -3,6 +3,7 @@ import {
   FeatureTable,
   isCommandRun,
   isWanted,
+  memoized,
   stackLabel,
   type Change,
   type ClusterView,
@@ -61,8 +62,13 @@ export function rolloutsAround(
   return owner && { owner, rollouts: [...rows.flatMap(({ rollouts }) => rollouts), ...latest] };
 }
 
+/** The rollouts of the services that were looked up in a view. A stack's history asks for each service's many times. */
+const lookedUpIn = memoized((_view: ClusterView) => new Map<ServiceId, readonly Rollout[]>());
+
 export function findRollout(view: ClusterView, id: string): Readonly<Rollout> | undefined {
-  return rolloutsAround(view, id)?.rollouts.find((rollout) => rollout.id === id);
+  const [lookedUp, serviceId] = [lookedUpIn(view), serviceOfRollout(id)];
+  if (!lookedUp.has(serviceId)) lookedUp.set(serviceId, rolloutsAround(view, id)?.rollouts ?? []);
+  return lookedUp.get(serviceId)!.find((rollout) => rollout.id === id);
 }
 
 /**

@@ -9,7 +9,7 @@ import type {
   Service,
   ServiceSpec,
 } from '#libs/model';
-import { deployments, historyOf } from '../../releases/deployments/deployment-table.js';
+import { deployments, historyOf, type Deployment } from '../../releases/deployments/deployment-table.js';
 import type { ItemKind } from './item-kinds.js';
 
 const keepersPerImage = 2;
@@ -47,19 +47,19 @@ export function builtImagesOfDeployment(view: ClusterView, id: string): BuiltIma
   const row = deployments.rows(view).get(id);
   if (row?.state !== 'succeeded') return [];
   const versions = historyOf(view, row.stack).filter(({ state }) => state === 'succeeded');
-  const imagesOf = ({ content }: typeof row) =>
-    builtImagesIn(
-      view,
-      content.services.map(({ spec }) => spec),
-    );
-  const keyOf = (each: typeof row): string =>
-    imagesOf(each)
+  const keyOf = ({ content }: typeof row): string =>
+    builtImagesIn(view, builtSpecsOf(content))
       .map(({ reference }) => reference)
       .sort()
       .join();
   const lastKeys = [...new Set(versions.toReversed().map(keyOf))].slice(0, 2);
-  return lastKeys.includes(keyOf(row)) ? imagesOf(row) : [];
+  return lastKeys.includes(keyOf(row)) ? builtImagesIn(view, builtSpecsOf(row.content)) : [];
 }
+
+/** Memoized, because each record of a stack's history is compared with all others. */
+const builtSpecsOf = memoized(({ services }: Deployment['content']) =>
+  services.flatMap(({ spec }) => (settingsOf(spec).compose.build ? spec : [])),
+);
 
 function builtImagesIn(
   view: ClusterView,

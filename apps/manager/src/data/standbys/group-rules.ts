@@ -40,8 +40,10 @@ const namesIn = (spec: ServiceSpec | undefined): string[] => [
 ];
 
 export function* groupRule(input: RuleInput): Objections {
-  const { view, spec } = input;
-  if (isCommandRun(spec) || (!asks(spec) && labelledServices(view.services).length === 0)) return;
+  const { view, spec, before } = input;
+  const hasMounts = [spec, before?.spec].some((each) => each?.TaskTemplate.ContainerSpec?.Mounts?.length);
+  const isConcerned = asks(spec) || (hasMounts && labelledServices(view.services).length > 0);
+  if (isCommandRun(spec) || !isConcerned) return;
   const group = isPerNode(spec) ? [] : groupWith(input);
   // Check the whole group if this service asks for the standby, and otherwise only this service.
   const judged = asks(spec) ? group : [spec];

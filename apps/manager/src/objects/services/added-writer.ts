@@ -1,5 +1,5 @@
 /** Refuses a change that gives an exclusive directory a second writer. Services that share one already may go on. Pure. */
-import { contestedDataOf, isExclusiveData, writes } from '#libs/compose/changes';
+import { contestedDataOf, isExclusiveData, sharableDataOf, writes } from '#libs/compose/changes';
 import { EnxameError, isJob, serviceLabels, type ClusterView, type ServiceSpec } from '#libs/model';
 import { isHalted, isScheduled } from '#libs/orchestrator';
 
@@ -13,6 +13,7 @@ export function addedWriterError(
   spec: ServiceSpec,
   others: readonly ServiceSpec[] = activeSpecs(view),
 ): EnxameError | undefined {
+  if (sharableDataOf(spec).length === 0) return undefined;
   const runsAtTimes = (each: ServiceSpec): boolean => isJob(each) || isScheduled(view, { spec: each });
   for (const other of others) {
     const [volume] = other.Name === spec.Name ? [] : newlyShared(view, spec, other);

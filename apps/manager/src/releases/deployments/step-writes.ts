@@ -176,11 +176,13 @@ function hasGap(
   written: Readonly<Service>,
 ): boolean {
   const keepsData = hasWritableData(written.spec.TaskTemplate) || usesAnonymousVolumes(view, written.id);
-  if (step.isJob || (isWorker(view, written) && !keepsData)) return false;
+  if (step.isJob) return false;
   const wasStopped = heldServices.rows(view).get(written.id) !== undefined || data?.action === 'restore';
   const replacesOne = step.action === 'recreate' || (step.action === 'create' && hasMadeWay(steps));
   const stopsFirst = isExclusive(written.spec) && usesAnonymousVolumes(view, written.id);
-  return wasStopped || replacesOne || stopsFirst || downtimeOf(view, written) !== undefined;
+  const isDown = wasStopped || replacesOne || stopsFirst || downtimeOf(view, written) !== undefined;
+  // `isWorker` comes last, because it looks at every service.
+  return isDown && (keepsData || !isWorker(view, written));
 }
 
 /** Throws if no node meets a running global service's new constraints, because all its tasks would stop at once. */

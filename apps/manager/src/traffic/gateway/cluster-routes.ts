@@ -74,9 +74,17 @@ export function routeClaimChanges(
   spec: ServiceSpec,
   nowMs: number,
 ): Change[] {
-  const routeClaims = routeClaimsAfter(service, spec, readingOf(view), claimTime(view, nowMs));
-  if (isDeepStrictEqual(routeClaims, service.routeClaims)) return [];
-  return [{ op: 'patch', table: 'services', id: service.id, fields: { routeClaims } }];
+  const claimsAt = (atMs: number) => routeClaimsAfter(service, spec, readingOf(view), atMs);
+  // `claimTime` looks at every service, so ask for it only if the claims change.
+  if (isDeepStrictEqual(claimsAt(nowMs), service.routeClaims)) return [];
+  return [
+    {
+      op: 'patch',
+      table: 'services',
+      id: service.id,
+      fields: { routeClaims: claimsAt(claimTime(view, nowMs)) },
+    },
+  ];
 }
 
 /** A time after all stored claims. With a clock that is behind, a new claim would otherwise win over the one that serves. */

@@ -2,7 +2,7 @@
  * Finds the sites that a change would open. It compares routes and not labels, because Enxame's and Traefik's labels can
  * describe the same site. Pure.
  */
-import { isOwnRoute, siteThatLosesGuard, type Middleware, type Route } from '#libs/gateway';
+import { hasTraefikLabels, isOwnRoute, siteThatLosesGuard, type Middleware, type Route } from '#libs/gateway';
 import {
   invalidArgument,
   serviceLabels,
@@ -25,6 +25,9 @@ export function openedSiteErrors(
   { id }: Pick<Service, 'id'>,
   spec: ServiceSpec,
 ): EnxameError[] {
+  // Only these labels declare routes. The route table, which looks at every service, is not needed without them.
+  const { Labels = {} } = view.services.get(id)?.spec ?? {};
+  if (!hasTraefikLabels(Labels) && !serviceLabels.http.sites.isSetOn({ Labels })) return [];
   const routesOf = (each: ClusterView): readonly Route[] => routesIn(each).get(id)?.routes ?? [];
   const before = routesOf(view);
   // A route that is closed for its password file has kept its guard. In a dry run, a new secret has no content yet.
