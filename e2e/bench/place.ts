@@ -79,7 +79,7 @@ async function benchSize(size: Size): Promise<void> {
     await place(store, statuses, size);
   } finally {
     await loops.stop();
-    statuses.stop();
+    await statuses.stop();
     await raft.stop();
     rmSync(dir, { recursive: true, force: true });
   }

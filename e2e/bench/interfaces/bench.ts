@@ -13,19 +13,8 @@ const kinds = ['Commands that read', 'Commands that change', 'API routes', 'Dash
 type Results = Record<(typeof kinds)[number], Timings>;
 
 const pages = [
-  ...[
-    '',
-    'services',
-    'stacks',
-    'stacks/bulk',
-    'nodes',
-    'nodes/node-1',
-    'volumes',
-    'routes',
-    'jobs',
-    'alerts',
-    'activity',
-  ],
+  '',
+  ...'services stacks stacks/bulk nodes nodes/node-1 volumes routes jobs alerts activity'.split(' '),
   ...['', '/logs', '/history', '/variables', '/inspect'].map((tab) => `services/shop_web${tab}`),
   ...['logs', 'charts', 'shell', 'inspect'].map((tab) => `tasks/ID/${tab}`),
 ];
