@@ -12,7 +12,7 @@ import { Backoff } from '#libs/concurrency';
 import { isJournal, type Log } from '#libs/log';
 import { CrashStreak } from './crash-streak.js';
 import { managerAllocatorVariables, managerHeapFlags } from './manager-heap.js';
-import { readProcess, signal } from './processes.js';
+import { commandLineOf, signal } from './processes.js';
 
 export interface ManagerProcessOptions {
   config: Pick<NodeConfig, 'stateDir' | 'runDir' | 'managerSocket'>;
@@ -198,7 +198,7 @@ export class ManagerProcess {
   #livingPid(): number | undefined {
     const pid = Number(readIfPresent(this.#pidFile)?.trim());
     if (!Number.isInteger(pid) || pid <= 1) return undefined;
-    const arguments_ = readProcess(pid, 'cmdline').split('\0');
+    const arguments_ = commandLineOf(pid);
     // Compare only the file name, because another version may have been installed in another directory.
     const isManager = arguments_.some((argument) => basename(argument) === basename(this.#options.mainFile));
     return isManager && arguments_.includes(this.#configFile) ? pid : undefined;
