@@ -26,6 +26,7 @@ export * from './released-faults.js';
 export * from './feature-table.js';
 export * from './features.js';
 export * from './generic-resources.js';
+export * from './group-by.js';
 export * from './ids.js';
 export * from './item-change.js';
 export * from './kept-copies.js';

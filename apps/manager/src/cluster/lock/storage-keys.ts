@@ -49,7 +49,8 @@ async function waitForUnlock(
   locked: Extract<StorageKeys, { kind: 'locked' }>,
   log: Log,
 ): Promise<OpenedKeys> {
-  const { promise: opened, resolve: unlocked } = Promise.withResolvers<OpenedKeys>();
+  let unlocked: (opened: OpenedKeys) => void = () => undefined;
+  const opened = new Promise<OpenedKeys>((resolve) => (unlocked = resolve));
   const api = createApiServer({
     routes: [
       {

@@ -2,6 +2,7 @@
  * One manager's copy of the history: a file of JSON lines for each hour. A file is a set of records, so adding a record twice
  * changes nothing, and two copies are merged by adding one to the other.
  */
+import { groupBy } from '#libs/model';
 import { Turns } from '#libs/concurrency';
 import { isMissing, makeFolderSync, syncFolder } from '#libs/files';
 import { createHash } from 'node:crypto';
@@ -46,7 +47,7 @@ export class EventFiles {
 
   /** Resolves when the records are on disk. */
   add(records: readonly EventRecord[]): Promise<void> {
-    const byHour = Map.groupBy(records, ({ atMs }) => hourOf(atMs));
+    const byHour = groupBy(records, ({ atMs }) => hourOf(atMs));
     return this.#turns.take(async () => {
       for (const [hour, some] of byHour) if (hour >= this.#firstHour()) await this.#append(hour, some);
     });

@@ -1,6 +1,7 @@
 /** Works out from a service's tasks why it is not running, for `enxame status` and `enxame why`. Pure. */
 import {
   failureOf,
+  groupBy,
   isJob,
   isTerminal,
   isWanted,
@@ -125,7 +126,7 @@ function slotsOf(view: ClusterView, service: Readonly<Service>): Slot[] {
     // Skip the tasks that a halt has stopped, because they would hide the failure that led to it.
     return !task.isHalted || hasExited(task);
   });
-  const slots = Map.groupBy(tasks, (task) => (isGlobal(service) ? task.nodeId : task.slot));
+  const slots = groupBy(tasks, (task) => (isGlobal(service) ? task.nodeId : task.slot));
   return [...slots.values()].map((slot) => slot.sort((a, b) => a.createdAtMs - b.createdAtMs));
 }
 

@@ -1,6 +1,6 @@
 /** The names that need a certificate, grouped by the service that determines the certificate's source. */
 import { claimedAtMs, hostsOf, ruleClaims, type ServiceRoutes } from '#libs/gateway';
-import type { ClusterView } from '#libs/model';
+import { groupBy, type ClusterView } from '#libs/model';
 import { routesIn } from '../gateway/cluster-routes.js';
 import type { Site } from './certificate-plan.js';
 import { ownCertificateOf } from './own-certificate.js';
@@ -20,7 +20,7 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
   const named = [...table.all()].flatMap((routed) =>
     routed.routes.flatMap(({ certificateNames }) => certificateNames.map((name) => ({ name, routed }))),
   );
-  const byName = Map.groupBy(named, ({ name }) => name);
+  const byName = groupBy(named, ({ name }) => name);
   const deciderOf = (name: string): Routed => {
     const sharing = byName.get(name)!.map(({ routed }) => routed);
     if (sharing.length === 1) return sharing[0]!;
@@ -31,7 +31,7 @@ export function sitesIn(view: ClusterView): Site[] | undefined {
     return sharing.find((each) => each.service.stack === first!.service.stack && ownOf(each)) ?? first!;
   };
   const hosts = [...byName.keys()].filter((name) => name !== dashboard);
-  const sites = Array.from(Map.groupBy(hosts, deciderOf), ([routed, names]) => ({
+  const sites = Array.from(groupBy(hosts, deciderOf), ([routed, names]) => ({
     names,
     own: ownOf(routed),
   }));

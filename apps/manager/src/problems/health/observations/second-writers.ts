@@ -4,6 +4,7 @@
  */
 import { contestedDataOf, isExclusiveData, sharableDataOf, writes } from '#libs/compose/changes';
 import {
+  groupBy,
   isExclusive,
   isJob,
   isWanted,
@@ -25,7 +26,7 @@ export function secondWriters(view: ClusterView): Identified[] {
       writersByVolume(view, spec).flatMap(({ volume, writers, isRemote }) => {
         if (!isExclusiveData(spec, volume)) return [];
         const contesting = writers.filter((each) => contests(view, spec, each, volume));
-        const byPlace = Map.groupBy(contesting, ({ nodeId }) => isRemote || nodeId);
+        const byPlace = groupBy(contesting, ({ nodeId }) => isRemote || nodeId);
         const tasks = [...byPlace.values()].find(
           (all) => all.length > 1 && all.some(({ serviceId }) => serviceId === id),
         );
